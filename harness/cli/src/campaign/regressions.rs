@@ -1,15 +1,16 @@
 //! The plans of earlier findings, which a project commits, and which `run` and `hunt` try first.
 
-use std::fs;
+mod file;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, anyhow};
-use testimony_engine::{Plan, RunSpec};
+use anyhow::anyhow;
+use testimony_engine::RunSpec;
 use testimony_report::counted;
 use testimony_sim::Simulator;
-use xxhash_rust::xxh64::xxh64;
 
+use crate::campaign::repetition::occurrences::RunsWith;
 use crate::campaign::repetition::{Goal, Repetition, RerunResults};
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
@@ -22,36 +23,17 @@ use crate::running::planning;
 use crate::running::planning::Overrides;
 #[cfg(feature = "cli")]
 use crate::running::planning::today::TodaysPlan;
-use crate::shell::failure::{Failure, placed};
+use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, program};
+pub(crate) use file::{Regression, path_of};
 
 /// The folder of the regressions, relative to the working directory.
 pub(crate) const FOLDER: &str = "testimony-regressions";
 /// The environment variable that names another folder of regressions. A shard sets it for the
 /// regressions that its job has carried.
 pub(crate) const CARRIED: &str = "TESTIMONY_CARRIED_REGRESSIONS";
-/// Begins the line that says how often a plan is run. It is a TOML comment, so the file is still a
-/// valid plan.
-const RUNS: &str = "# runs:";
-
-/// The name and the text of a regression. The same plan has the same name.
-pub(crate) fn file_of(plan: &RunSpec, finding: &str, runs: u64) -> (PathBuf, String) {
-    #[cfg(feature = "cli")]
-    let plan = &crate::running::virtual_lab::portable(plan);
-    let mut plan = plan.clone();
-    plan.change_keys(|keys| keys.server.ran = None);
-    let text = plan.to_toml();
-    let name = plan
-        .system_name()
-        .replace(|letter: char| !letter.is_alphanumeric(), "-");
-    let name = format!("{name}-{:08x}.toml", xxh64(text.as_bytes(), 0) >> u32::BITS);
-    let finding = finding.replace(char::is_control, " ");
-    let head = "# `testimony run` and `testimony hunt` try this plan first. Commit it.";
-    let text = format!("{head}\n# found: {finding}\n{RUNS} {runs}\n\n{text}");
-    (Path::new(FOLDER).join(name), text)
-}
 
 /// The files of all regressions, in the order of their names.
 pub(crate) fn files() -> Vec<PathBuf> {
@@ -114,15 +96,38 @@ impl Regressions<'_> {
     /// Runs the regression plan in `file` as often as the file asks. Returns the run that had a
     /// violation, or `None` if the plan passed or is about another system.
     fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
-        let (stored_plan, required_runs) = read(file).map_err(Failure::usage)?;
+        let regression = Regression::read(file).map_err(Failure::usage)?;
         let name = file.display();
-        let Some(plan) = self.plan_for_today(stored_plan, file)? else {
+        let Some(today) = self.plan_for_today(regression.plan)? else {
             console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
         };
+        if let Some(warning) = &today.warning {
+            console::warn(&format!("{name}: {warning}"));
+        }
+        for remark in &today.remarks {
+            console::tell(&format!("{name}: {remark}"));
+        }
 
+        let mut required_runs = regression.runs;
         console::progress(&format!("trying {name}: {}", counted(required_runs, "run")));
-        let summary = self.repeat(plan, required_runs)?;
+        let plan = planning::overridden(today.plan, self.overrides)?;
+        let repetition = self.repetition(&plan, regression.needs);
+        let mut summary = repetition.until(Goal::Passes(required_runs))?;
+        let missing = summary.missing_occurrence();
+        let mut remarks = summary.remarks();
+
+        if summary.failed_run.is_none() {
+            self.ensure_conclusive(&summary, required_runs)?;
+            if let Some(stored) = regression.unshrunk
+                && let Some(today) = self.plan_for_today(stored)?
+            {
+                let larger = planning::overridden(today.plan, self.overrides)?;
+                let repetition = self.repetition(&larger, RunsWith::new());
+                (summary, required_runs) = repetition.beside_shrunk_plan(required_runs)?;
+                remarks += &summary.remarks();
+            }
+        }
         if let Some(failed_run) = &summary.failed_run {
             console::tell(&format!("{name} is red again"));
             RunFolder::open(failed_run.folder())?.point_latest_here(self.out);
@@ -130,27 +135,29 @@ impl Regressions<'_> {
         }
 
         self.ensure_conclusive(&summary, required_runs)?;
+        if let Some(missing) = missing {
+            return Err(Failure::Broken(anyhow!("{missing}")));
+        }
         console::progress(&format!("{name} has passed"));
-        summary.remarks().lines().for_each(console::tell);
+        remarks.lines().for_each(console::tell);
         Ok(None)
     }
 
-    /// Repeats a plan until enough runs have passed, one has a violation, or the time is up.
-    fn repeat(&self, plan: RunSpec, required_runs: u64) -> Result<RerunResults, Failure> {
-        let repetition = Repetition {
+    fn repetition<'p>(&'p self, plan: &'p RunSpec, needs: RunsWith) -> Repetition<'p> {
+        Repetition {
             grace: Duration::ZERO,
-            plan: &planning::overridden(plan, self.overrides)?,
+            plan,
             finding: None,
             earlier: None,
             early_end: None,
             first: 0,
+            needs,
             jobs: self.jobs,
             duration: self.time_left(),
             limits: self.limits,
             simulator: self.simulator,
             out: self.out,
-        };
-        repetition.until(Goal::Passes(required_runs))
+        }
     }
 
     /// What remains of the command's time limit, if it has one.
@@ -160,7 +167,7 @@ impl Regressions<'_> {
 
     /// Fails unless all required runs were made, and none had an unexplained symptom.
     fn ensure_conclusive(&self, summary: &RerunResults, required_runs: u64) -> Result<(), Failure> {
-        if summary.has_open_run && !summary.is_interrupted {
+        if (summary.has_open_run || summary.is_hopeless()) && !summary.is_interrupted {
             return Err(Failure::Broken(anyhow!("{}", summary.remarks().trim())));
         }
         // The time limit interrupts runs too, but gets its own message below.
@@ -179,22 +186,32 @@ impl Regressions<'_> {
     }
 
     /// The plan with the system of today's scenario. `None` if the command tests another system.
-    fn plan_for_today(&self, stored: RunSpec, file: &Path) -> Result<Option<RunSpec>, Failure> {
+    fn plan_for_today(&self, stored: RunSpec) -> Result<Option<Today>, Failure> {
         #[cfg(feature = "cli")]
         if self.scenario.is_some() && stored.system_name() == self.usual.system_name() {
             let today = TodaysPlan::load(&stored, self.scenario)?;
             if is_same_system(&today.plan, self.usual) {
-                if let Some(warning) = &today.warning {
-                    console::warn(&format!("{}: {warning}", file.display()));
-                }
-                for remark in &today.remarks {
-                    console::tell(&format!("{}: {remark}", file.display()));
-                }
-                return Ok(Some(today.plan));
+                return Ok(Some(Today {
+                    plan: today.plan,
+                    remarks: today.remarks,
+                    warning: today.warning,
+                }));
             }
         }
-        Ok(is_same_system(&stored, self.usual).then_some(stored))
+        Ok(is_same_system(&stored, self.usual).then_some(Today {
+            plan: stored,
+            remarks: Vec::new(),
+            warning: None,
+        }))
     }
+}
+
+/// A regression's plan as it runs now, and what the user is told of the difference. A Rust test has
+/// no scenario, and so lacks the type that reads one.
+struct Today {
+    plan: RunSpec,
+    remarks: Vec<String>,
+    warning: Option<String>,
 }
 
 /// The result of a run that was made in addition to the campaign's seeds.
@@ -214,21 +231,4 @@ pub(crate) fn is_same_system(plan: &RunSpec, other: &RunSpec) -> bool {
     (&plan.target, &plan.mode, &plan.bug, &plan.external)
         == (&other.target, &other.mode, &other.bug, &other.external)
         && plan.system_name() == other.system_name()
-}
-
-/// The plan of a regression, and how often it is run.
-fn read(file: &Path) -> anyhow::Result<(RunSpec, u64)> {
-    let text = fs::read_to_string(file)?;
-    let plan = Plan::from_toml(&text)
-        .and_then(RunSpec::try_from)
-        .map_err(|error| placed(error, "the plan", &text))?;
-    let runs = text.lines().find_map(|line| line.strip_prefix(RUNS));
-    let runs = match runs {
-        Some(text) => text.trim().parse().ok().filter(|runs| *runs > 0),
-        None => Some(1),
-    };
-    Ok((
-        plan,
-        runs.with_context(|| format!("`{RUNS}` takes a number from 1"))?,
-    ))
 }

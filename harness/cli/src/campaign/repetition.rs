@@ -6,6 +6,7 @@
 //! breakpoints gets new ones in each run.
 
 mod brief_ending;
+pub(crate) mod occurrences;
 mod race_search;
 
 use std::fs;
@@ -38,6 +39,7 @@ use crate::running::runner::Runner;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
+use occurrences::{Occurrences, RunsWith};
 use race_search::RaceSearch;
 
 /// How many runs may test nothing before the repetition gives up, in addition to the share that a
@@ -45,6 +47,11 @@ use race_search::RaceSearch;
 const UNTESTED_SPARE: u64 = 3;
 /// One run in this many has the plan's whole length, even if the others end early.
 const WHOLE_RUNS_APART: u64 = 4;
+/// While needed occurrences are missing, the passes may grow to this multiple, plus the spare ones.
+const PASSES_FACTOR_MAX: u64 = 3;
+const PASSES_SPARE: u64 = 20;
+/// The most passes of the plan from before shrinking, in real time and in a repeatable lab.
+const UNSHRUNK_PASSES_MAX: [u64; 2] = [2, 10];
 
 /// A plan that is to be repeated.
 pub(crate) struct Repetition<'a> {
@@ -58,6 +65,8 @@ pub(crate) struct Repetition<'a> {
     pub(crate) early_end: Option<Duration>,
     /// The number of the first run. Run 0 is the plan as it stands.
     pub(crate) first: u64,
+    /// How many of the passes must have each of these occurrences.
+    pub(crate) needs: RunsWith,
     pub(crate) jobs: Option<u16>,
     /// No run begins after this time.
     pub(crate) duration: Option<Duration>,
@@ -104,6 +113,8 @@ pub(crate) struct RerunResults {
     why_untested: String,
     /// A panic that a node survived.
     panic: Option<String>,
+    pub(crate) occurrences: Occurrences,
+    needs: RunsWith,
 }
 
 impl Repetition<'_> {
@@ -112,6 +123,27 @@ impl Repetition<'_> {
     /// # Errors
     /// If too many runs test nothing, or on a usage error.
     pub(crate) fn until(&self, goal: Goal) -> Result<RerunResults, Failure> {
+        let reruns = self.until_reached_or_hopeless(goal)?;
+        let is_red = reruns.failed_run.is_some() && goal.ends_at_violation();
+        if reruns.is_hopeless() && !reruns.is_interrupted && !is_red {
+            return Err(Failure::Broken(anyhow!("{}", reruns.remarks().trim())));
+        }
+        Ok(reruns)
+    }
+
+    /// Repeats the plan from before shrinking, beside so many `passes` of the shrunk one. A change
+    /// may only have moved the finding away from the few calls that are left in that, or have made
+    /// the system refuse them all. Returns the runs, and how many of them have to pass.
+    pub(crate) fn beside_shrunk_plan(&self, passes: u64) -> Result<(RerunResults, u64), Failure> {
+        let most = UNSHRUNK_PASSES_MAX[usize::from(self.plan.lab_kind().row().repeatable)];
+        let passes = passes.div_ceil(WHOLE_RUNS_APART).min(most);
+        let runs = counted(passes, "run");
+        console::progress(&format!("trying the plan from before shrinking: {runs}"));
+        let reruns = self.until_reached_or_hopeless(Goal::Passes(passes))?;
+        Ok((reruns, passes))
+    }
+
+    fn until_reached_or_hopeless(&self, goal: Goal) -> Result<RerunResults, Failure> {
         let mut sweep = self.sweep()?;
         if let Goal::Rate(earlier) = goal {
             sweep.wanted = Some(Wanted::Findings(earlier.hits_missing()));
@@ -155,22 +187,17 @@ impl Repetition<'_> {
         make_run: &Perform<'_>,
     ) -> Result<RerunResults, Failure> {
         let mut violation = None;
-        let mut summary = self.summarize(sweep.results(), goal);
+        let mut occurrences = Occurrences::default();
+        let mut summary = self.summarize(sweep.results(), goal, &occurrences);
         while !summary.is_over(goal) && !sweep.is_late() {
             if let Some(passes) = summary.passes_wanted(goal) {
                 sweep.end_after(passes - summary.rate.runs);
             }
-            self.run_batch(sweep, goal, make_run, &mut violation)?;
-            summary = self.summarize(sweep.results(), goal);
-
+            self.run_batch(sweep, goal, make_run, &mut violation, &mut occurrences)?;
+            summary = self.summarize(sweep.results(), goal, &occurrences);
             if violation.is_some() && goal.ends_at_violation() {
-                summary.failed_run = violation;
-                return Ok(summary);
+                break;
             }
-        }
-
-        if summary.is_hopeless() && !summary.is_interrupted {
-            return Err(Failure::Broken(anyhow!("{}", summary.remarks().trim())));
         }
         summary.failed_run = violation;
         Ok(summary)
@@ -184,11 +211,17 @@ impl Repetition<'_> {
         goal: Goal,
         make_run: &Perform<'_>,
         violation: &mut Option<DecidedRun>,
+        occurrences: &mut Occurrences,
     ) -> Result<(), Failure> {
         let is_sequential = sweep.jobs.count == 1;
         let mut first_error = None;
         sweep.run(make_run, &mut |results, run| {
-            let summary = self.summarize(results, goal);
+            let has_finding = run.outcome == RunOutcome::Violation
+                && self.is_the_finding(run.signature.as_deref());
+            if has_finding || run.counts_as() == RunOutcome::Pass {
+                occurrences.add(&run, has_finding);
+            }
+            let summary = self.summarize(results, goal, occurrences);
             if is_sequential {
                 console::progress(&format!("run {}: {}", summary.made, run.in_brief()));
             }
@@ -324,7 +357,7 @@ impl Repetition<'_> {
 
     /// Sums up the runs so far: how many showed the finding that is looked for, how many showed
     /// another, and how many tested nothing.
-    fn summarize(&self, results: &Results, goal: Goal) -> RerunResults {
+    fn summarize(&self, results: &Results, goal: Goal, occurred: &Occurrences) -> RerunResults {
         let other_findings = results.count_where(|cause| self.is_other_finding(cause));
         let untested = results.count_where(|cause| self.is_untested(cause, goal));
         let hits = results.count(RunOutcome::Violation) - other_findings;
@@ -349,6 +382,8 @@ impl Repetition<'_> {
                 .map(|cause| cause.smallest.what.clone())
                 .unwrap_or_default(),
             panic: results.panics().into_iter().next(),
+            occurrences: occurred.clone(),
+            needs: self.needs.clone(),
         }
     }
 
@@ -418,11 +453,23 @@ impl RerunResults {
     /// How many passes reach the goal. If untested runs make a proof impossible, the usual number
     /// of runs is still made, since one may show the violation.
     fn passes_wanted(&self, goal: Goal) -> Option<u64> {
-        match goal {
-            Goal::Rate(_) => None,
-            Goal::Passes(passes) => Some(passes),
-            Goal::Fix(was) | Goal::Absence(was) => self.passes_needed(was).or(was.passes_needed()),
-        }
+        let usual = match goal {
+            Goal::Rate(_) => return None,
+            Goal::Passes(passes) => passes,
+            Goal::Fix(was) | Goal::Absence(was) => {
+                self.passes_needed(was).or(was.passes_needed())?
+            }
+        };
+        let with_occurrences = self.rate.runs + self.occurrences.runs_missing(&self.needs);
+        let most = usual
+            .saturating_mul(PASSES_FACTOR_MAX)
+            .saturating_add(PASSES_SPARE);
+        Some(with_occurrences.clamp(usual, most))
+    }
+
+    /// Says what the red runs had, and too few of these runs. `None` if nothing is missing.
+    pub(crate) fn missing_occurrence(&self) -> Option<String> {
+        self.occurrences.lack_in_words(&self.needs, self.rate.runs)
     }
 
     /// Lines about the runs that did not count and about a panic, if there were any.
@@ -448,7 +495,7 @@ impl RerunResults {
     }
 
     /// Whether so many runs have tested nothing that the repetition should give up.
-    fn is_hopeless(&self) -> bool {
+    pub(crate) fn is_hopeless(&self) -> bool {
         self.untested > UNTESTED_SPARE + self.made / FORGIVEN_SHARE
     }
 }
@@ -510,6 +557,7 @@ mod tests {
             earlier: None,
             early_end: None,
             first: 0,
+            needs: RunsWith::new(),
             jobs: None,
             duration: None,
             grace: Duration::ZERO,
@@ -517,6 +565,7 @@ mod tests {
             simulator: Simulator::BUNDLED,
             out: Path::new(""),
         };
-        repetition.summarize(results, goal).is_over(goal)
+        let summary = repetition.summarize(results, goal, &Occurrences::default());
+        summary.is_over(goal)
     }
 }

@@ -41,6 +41,9 @@ pub(crate) const DISTRUST: &str = "client/distrust.txt";
 /// The file that names the run with the smallest plan of this run's finding, which may be this run.
 pub(crate) const SHRUNK: &str = ".shrunk";
 
+/// The file in the folder of a shrunk run that holds the plan from before shrinking.
+pub(crate) const UNSHRUNK: &str = "unshrunk.toml";
+
 /// The format of the timestamp with which the name of a run's folder begins.
 const TIME: &str = "%Y%m%dT%H%M%SZ";
 
@@ -285,7 +288,20 @@ impl RunFolder {
     }
 
     pub(crate) fn plan(&self) -> anyhow::Result<RunSpec> {
-        let name = "plan.toml";
+        self.plan_in("plan.toml")
+    }
+
+    /// The plan from before shrinking. `None` if the run is not shrunk, or older than 0.1.6.
+    pub(crate) fn unshrunk_plan(&self) -> Result<Option<RunSpec>, Failure> {
+        if !self.file(UNSHRUNK).exists() {
+            return Ok(None);
+        }
+        let plan = self.plan_in(UNSHRUNK);
+        let plan = plan.with_context(|| self.path.display().to_string());
+        plan.map(Some).map_err(Failure::usage)
+    }
+
+    fn plan_in(&self, name: &'static str) -> anyhow::Result<RunSpec> {
         let text = fs::read_to_string(self.file(name)).context(name)?;
         Plan::from_toml(&text)
             .and_then(RunSpec::try_from)

@@ -20,7 +20,8 @@ use super::protocol::Protocol;
 use super::report::{Counts, Error, Report, passed};
 use super::tracing;
 use super::watchdog::{self, PATIENCE};
-use crate::campaign::regressions;
+use crate::campaign::regressions::{self, Regression};
+use crate::campaign::repetition::occurrences::Occurrence;
 use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::subject::Variety;
@@ -478,8 +479,15 @@ fn report_of_shrunk(protocol: Protocol, shrunk: Shrunk) -> Result<Report, Failur
     let run = DecidedRun::load(folder.clone(), &protocol.limits())?;
     let explanation = report_of(protocol, &run).text;
     let finding = run.report().in_a_sentence();
-    let (kept, plan) = regressions::file_of(run.plan(), &finding, REGRESSION_RUNS);
-    folder.write("regression.toml", plan.as_bytes())?;
+    let occurred = Occurrence::all_of(&run).into_iter();
+    let regression = Regression {
+        plan: run.plan().clone(),
+        runs: REGRESSION_RUNS,
+        needs: occurred.map(|what| (what, 1)).collect(),
+        unshrunk: folder.unshrunk_plan()?,
+    };
+    let kept = regressions::path_of(run.plan());
+    folder.write("regression.toml", regression.to_text(&finding).as_bytes())?;
     // Print absolute paths: a test runs in its package's folder, but the user's shell may be
     // elsewhere.
     let word =

@@ -28,7 +28,7 @@ use testimony_sim::Simulator;
 
 use crate::answer::ShrinkEnding;
 use crate::campaign::subject::caller::Caller;
-use crate::files::run_folder::RunFolder;
+use crate::files::run_folder::{RunFolder, UNSHRUNK};
 use crate::files::runs::Runs;
 use crate::judge::decided_run::DecidedRun;
 use crate::running::runner::Runner;
@@ -110,7 +110,16 @@ pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
         Some(lab) if lab.nodes != NodeSource::Simulated => recorded::run(options, &earlier),
         _ => simulated::run(options, &earlier),
     }?;
-    for folder in [earlier, RunFolder::open(&shrunk.folder)?] {
+
+    // The test of a fix also runs the plan with which the first `shrink` began.
+    let smaller = RunFolder::open(&shrunk.folder)?;
+    let first_plan = earlier.plan().ok().filter(|plan| !plan.keys().shrunk);
+    if let Some(plan) = earlier.unshrunk_plan()?.or(first_plan)
+        && smaller.path() != earlier.path()
+    {
+        smaller.write(UNSHRUNK, plan.to_toml().as_bytes())?;
+    }
+    for folder in [earlier, smaller] {
         folder.note_shrunk(&shrunk.folder);
     }
     Ok(shrunk)

@@ -276,6 +276,27 @@ script.calls = [
     }
 
     #[test]
+    fn a_longer_timeout_is_no_fix_neither_for_confirm_nor_for_a_regression() {
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let at = folder.path();
+        let scenario = "bug = 'stale-leader-read'\nlab = 'sim'\nnodes = 3\nrate = 20\n\
+                        time = '3s'\nsim.audit = false\n";
+        file(at, "scenario.toml", scenario);
+        typed(at, "run --seed 1").exits_with(1);
+        typed(at, "shrink runs/latest").exits_with(1);
+        typed(at, "confirm runs/latest").exits_with(1);
+        typed(at, "keep runs/latest").exits_with(0);
+
+        // No fault of either plan outlasts this timeout.
+        let patient = format!("{scenario}settings.election = '4000-5000'\n");
+        file(at, "scenario.toml", patient);
+        let missing = "the finding came with a change of the leader";
+        let undecided = typed(at, "confirm runs/latest --fixed").exits_with(3);
+        undecided.says(&["UNDECIDED", missing]);
+        typed(at, "run").exits_with(4).complains(&[missing]);
+    }
+
+    #[test]
     fn a_kept_plan_is_tried_first_for_its_own_system_only() {
         let folder = tempfile::tempdir().expect("a temporary folder");
         let at = folder.path();

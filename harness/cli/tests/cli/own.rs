@@ -10,6 +10,7 @@ mod keys;
 #[cfg(all(target_os = "linux", slow_tests))]
 mod orphans;
 mod padding;
+mod quirks;
 mod quoting;
 mod slowness;
 #[cfg(slow_tests)]

@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use crate::campaign::cluster::log::BYTES_MAX;
 use crate::files::disk;
 use crate::files::pack::{self, Contents};
-use crate::files::run_folder::PAGE;
+use crate::files::run_folder::{PAGE, UNSHRUNK};
 
 /// The files that show a finding and repeat its run, without the history and the logs.
-const EVIDENCE: [&str; 7] = [
+const EVIDENCE: [&str; 8] = [
     "plan.toml",
+    UNSHRUNK,
     PAGE,
     "counterexample.jsonl",
     "findings.jsonl",

@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
     // Catch Ctrl-C, because the work tree has to be removed even then.
     interrupts::listen(OnSecondInterrupt::Count);
     let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
-    let rate = failed_run.rate_to_beat(&plan)?;
+    let rate = failed_run.rate_to_beat(&plan)?.rate;
     let bisection = Bisection {
         plan,
         rate,

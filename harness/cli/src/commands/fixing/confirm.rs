@@ -6,9 +6,11 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
+use super::rates::Measured;
 use super::red_run::FailedRun;
 use crate::answer::{Answer, NextStep};
 use crate::campaign::regressions;
+use crate::campaign::repetition::occurrences::RunsWith;
 use crate::campaign::repetition::{Goal, Repetition, RerunResults};
 use crate::commands::args::ConfirmArguments;
 use crate::commands::terminal;
@@ -18,6 +20,7 @@ use crate::running::planning::today::TodaysPlan;
 use crate::running::{planning, scenario_file};
 use crate::shell::console;
 use crate::shell::failure::Failure;
+use crate::shell::stopwatch::Stopwatch;
 
 /// For how long the finding's rate is measured, unless `--for` gives another time.
 const USUAL_DURATION: Duration = Duration::from_secs(600);
@@ -131,7 +134,7 @@ fn measure(mut failed_run: FailedRun, arguments: &ConfirmArguments) -> Result<Ru
         console::progress(&format!("measuring the rate of: {}", failed_run.what));
     }
     let reruns = repetition.until(Goal::Rate(stored_rate))?;
-    failed_run.store(&plan, reruns.rate, reruns.made)?;
+    failed_run.store(&plan, &reruns)?;
 
     let verdict = match reruns.rate.passes_needed() {
         Some(passes) => reproduced(&failed_run, &plan, &reruns, passes),
@@ -234,7 +237,8 @@ fn remarks_on_rate(reruns: &RerunResults) -> String {
 }
 
 /// Runs `confirm --fixed`: repeats the failed run's plan with the current scenario, until a
-/// violation shows or enough runs have passed to rule out the finding's old rate.
+/// violation shows or enough runs have passed to rule out the finding's old rate. Then the plan
+/// from before shrinking has to pass too.
 fn test_fix(
     mut failed_run: FailedRun,
     arguments: &ConfirmArguments,
@@ -244,21 +248,76 @@ fn test_fix(
     let plan_changes = update_to_current_scenario(&mut failed_run.plan)?;
     let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
 
-    let old_rate = failed_run.rate_to_beat(&plan)?;
-    let reruns = rerun_until_decided(&failed_run, &plan, old_rate, arguments)?;
-    let retry = failed_run.command_to_test_fix(&plan);
-    let verdict = judge_fix(&failed_run, old_rate, &reruns, retry, next_if_fixed);
+    let unshrunk = failed_run.folder.unshrunk_plan()?;
 
+    let stopwatch = Stopwatch::start();
+    let measured = failed_run.rate_to_beat(&plan)?;
+    let old_rate = measured.rate;
+    let mut reruns = rerun_until_decided(&failed_run, &plan, &measured, arguments)?;
+    let mut remarks = Vec::new();
+    let mut has_doubt = false;
+
+    // The larger plan may still show the bug if the shrunk one has lost its elections.
+    if let Some(stored) = unshrunk
+        && reruns.has_fallen_from(old_rate)
+    {
+        let today = TodaysPlan::load(&stored, None)?.plan;
+        let larger = planning::overridden(today, &arguments.repeating.overrides)?;
+        let repetition = Repetition {
+            first: 0,
+            early_end: None,
+            duration: arguments.duration.map(|limit| stopwatch.left_of(limit)),
+            ..failed_run.repetition(&larger, &arguments.repeating)
+        };
+        let passes = old_rate.passes_needed().unwrap_or_default();
+        let (more, needed) = repetition.beside_shrunk_plan(passes)?;
+
+        let runs = counted(more.rate.runs, "run");
+        if more.failed_run.is_some() {
+            remarks.push("the run that failed has the plan from before shrinking".to_owned());
+        } else if more.rate.runs >= needed && !more.has_open_run {
+            remarks.push(format!("the plan from before shrinking passed {runs} too"));
+        } else {
+            has_doubt = true;
+            remarks.push(format!(
+                "the plan from before shrinking has to pass {needed} in a row, and passed {runs}"
+            ));
+            remarks.extend(more.remarks().lines().map(|line| line.trim().to_owned()));
+        }
+        reruns.made += more.made;
+        if more.failed_run.is_some() {
+            reruns.rate = reruns.rate.and(more.rate);
+            reruns.others += more.others;
+            reruns.failed_run = more.failed_run;
+        }
+    }
+    if let Some(missing) = reruns.missing_occurrence()
+        && reruns.has_fallen_from(old_rate)
+    {
+        has_doubt = true;
+        remarks.insert(0, missing);
+    }
+    remarks.extend(plan_changes);
+
+    let retry = failed_run.command_to_test_fix(&plan);
+    let verdict = judge_fix(
+        &failed_run,
+        old_rate,
+        &reruns,
+        has_doubt,
+        retry,
+        next_if_fixed,
+    );
     let mut text = format!("{}\n{}", verdict.text, reruns.remarks());
-    for change in &plan_changes {
-        text += &format!("  {change}\n");
+    for remark in &remarks {
+        text += &format!("  {remark}\n");
     }
     let mut fields = ConfirmJson {
         now: Some(reruns.rate),
         passes_needed: reruns.passes_needed(old_rate),
         ..ConfirmJson::new(verdict.result, &failed_run, old_rate, &reruns)
     };
-    fields.remarks.extend(plan_changes);
+    fields.remarks.extend(remarks);
     let finding = describe_latest_finding(&failed_run, &reruns);
     Ok(fields.conclude(arguments, &text, &finding, verdict.next))
 }
@@ -276,18 +335,27 @@ fn update_to_current_scenario(plan: &mut RunSpec) -> Result<Vec<String>, Failure
     Ok(today.remarks)
 }
 
-/// Repeats `plan` until a run fails, enough runs have passed to rule out `old_rate`, or time is up.
+/// Repeats `plan` until a run fails, enough runs have passed to rule out the `measured` rate, or
+/// time is up.
 fn rerun_until_decided(
     failed_run: &FailedRun,
     plan: &RunSpec,
-    old_rate: Rate,
+    measured: &Measured,
     arguments: &ConfirmArguments,
 ) -> Result<RerunResults, Failure> {
+    let old_rate = measured.rate;
     let passes = old_rate.passes_needed().unwrap_or_default();
     console::progress(&format!(
         "the finding's rate was {old_rate}, so a fix needs {passes} passes in a row"
     ));
+    let mut needs = RunsWith::new();
+    for (what, rate) in failed_run.rates_with(measured) {
+        needs.insert(what, rate.passes_needed().unwrap_or_default());
+    }
     let repetition = Repetition {
+        // The recorded seed is the likeliest to fail, so it cannot flatter a fix.
+        first: 0,
+        needs,
         duration: arguments.duration,
         ..failed_run.repetition(plan, &arguments.repeating)
     };
@@ -305,10 +373,12 @@ fn describe_latest_finding(failed_run: &FailedRun, reruns: &RerunResults) -> Str
 
 /// Decides whether an intermittent bug is fixed, from reruns of the test that first showed it.
 /// Returns the verdict with a message for the user, and the command that they should run next.
+/// `has_doubt` says that the passes may not have been able to show the bug.
 fn judge_fix(
     original_failure: &FailedRun,
     old_failure_rate: Rate,
     reruns: &RerunResults,
+    has_doubt: bool,
     retry_command: NextStep,
     command_if_fixed: Option<NextStep>,
 ) -> ConfirmVerdict {
@@ -327,6 +397,10 @@ fn judge_fix(
         } else {
             ConfirmVerdict::different_bug(new_failure, old_signature, &old_tally, &new_tally)
         };
+    }
+
+    if has_doubt {
+        return ConfirmVerdict::not_able(&comparison, retry_command);
     }
 
     // No rerun failed. That may be luck, so demand a statistically significant drop in the rate.
@@ -390,6 +464,15 @@ impl ConfirmVerdict {
         }
     }
 
+    /// The runs have passed, but they lack something that the bug needs.
+    fn not_able(counts: &str, retry: NextStep) -> Self {
+        Self {
+            result: Confirmation::Undecided,
+            text: format!("UNDECIDED  {counts}, but these runs may be unable to show the bug"),
+            next: Some(retry.after("bring back what is missing")),
+        }
+    }
+
     /// So many runs tested nothing that no number of passes would show a fix.
     fn too_many_broken_runs(counts: &str, retry: NextStep) -> Self {
         Self {
@@ -406,8 +489,7 @@ impl ConfirmVerdict {
 /// The command that follows a proven fix. It is `keep` unless the plan is kept already, and then
 /// `run` if there is a `scenario.toml`.
 fn after_the_fix(red: &FailedRun) -> Option<NextStep> {
-    let (regression, _) = regressions::file_of(&red.plan, &red.what, 1);
-    if !regression.exists() {
+    if !regressions::path_of(&red.plan).exists() {
         return Some(NextStep::on("keep", red.folder.path()));
     }
     scenario_file::or_usual(None).map(|_| NextStep::new("run".to_owned()))

@@ -9,7 +9,8 @@ use testimony_report::{RunOutcome, counted};
 
 use super::red_run::FailedRun;
 use crate::answer::{Answer, NextStep};
-use crate::campaign::regressions;
+use crate::campaign::regressions::{self, Regression};
+use crate::campaign::repetition::occurrences::RunsWith;
 use crate::commands::args::KeepArguments;
 use crate::commands::terminal;
 use crate::files::disk::write_to;
@@ -45,10 +46,24 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
         arguments,
     )?;
     let plan = &failed_run.plan;
-    let rate = failed_run.measured(plan).rate;
+    let measured = failed_run.measured(plan);
+    let rate = measured.rate;
     let runs = choose_run_count(plan, rate);
 
-    let (path, contents) = regressions::file_of(plan, &failed_run.what, runs);
+    // The regression's runs need each occurrence as often as the measured runs had it.
+    let mut needs = RunsWith::new();
+    for (what, rate_with) in failed_run.rates_with(&measured) {
+        let expected = runs * rate_with.runs / rate.runs.max(1);
+        needs.insert(what, expected.max(1));
+    }
+    let regression = Regression {
+        plan: plan.clone(),
+        runs,
+        needs,
+        unshrunk: failed_run.folder.unshrunk_plan()?,
+    };
+    let path = regressions::path_of(plan);
+    let contents = regression.to_text(&failed_run.what);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(contents.as_bytes()))?;
 

@@ -7,6 +7,7 @@ use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
 use testimony_engine::{RunSpec, quoted};
 
+use crate::campaign::repetition::occurrences::RunsWith;
 use crate::files::run_folder::RunFolder;
 use crate::judge::rate::{RUNS_MAX, Rate};
 use crate::shell::failure::Failure;
@@ -36,7 +37,7 @@ struct OtherRate {
 }
 
 /// A finding's measured rate under one choice of settings.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Measured {
     #[serde(flatten)]
     pub(super) rate: Rate,
@@ -45,6 +46,10 @@ pub(super) struct Measured {
     /// The rate's 95 % interval. It is stored only for other readers of the file.
     #[serde(default)]
     interval: [f64; 2],
+    /// For each occurrence that all red runs had, how many of the counted runs had it. Releases
+    /// before 0.1.6 did not count that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) runs_with: Option<RunsWith>,
 }
 
 /// What `--set` and `--program` have changed of a run's plan. Secrets are left out.
@@ -68,9 +73,9 @@ impl Rates {
             format!("{file} is damaged; delete it, and confirm again")
         };
         let rates: Rates = serde_json::from_slice(&bytes).with_context(damaged)?;
-        let others = rates.others.iter().map(|other| other.measured);
-        for Measured { rate, made, .. } in others.chain([rates.own]) {
-            let is_possible = rate.hits <= rate.runs && rate.runs.max(made) <= RUNS_MAX;
+        let others = rates.others.iter().map(|other| &other.measured);
+        for Measured { rate, made, .. } in others.chain([&rates.own]) {
+            let is_possible = rate.hits <= rate.runs && rate.runs.max(*made) <= RUNS_MAX;
             ensure!(is_possible, damaged());
         }
         Ok(rates)
@@ -88,10 +93,12 @@ impl Rates {
 
     pub(super) fn with(&self, settings: &Settings) -> Measured {
         if *settings == Settings::default() {
-            return self.own;
+            return self.own.clone();
         }
         let other = self.others.iter().find(|other| other.settings == *settings);
-        other.map(|other| other.measured).unwrap_or_default()
+        other
+            .map(|other| other.measured.clone())
+            .unwrap_or_default()
     }
 
     pub(super) fn set(&mut self, settings: Settings, measured: Measured) {
@@ -114,11 +121,12 @@ impl Rates {
 }
 
 impl Measured {
-    pub(super) fn new(rate: Rate, made: u64) -> Self {
+    pub(super) fn new(rate: Rate, made: u64, runs_with: RunsWith) -> Self {
         Measured {
             rate,
             made,
             interval: rate.interval(),
+            runs_with: Some(runs_with),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! A run with a finding, and the rate that its folder keeps.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use testimony_sim::Simulator;
 
 use super::rates::{Measured, Rates, Settings};
 use crate::answer::NextStep;
-use crate::campaign::repetition::Repetition;
+use crate::campaign::repetition::occurrences::{Occurrence, RunsWith};
+use crate::campaign::repetition::{Repetition, RerunResults};
 use crate::campaign::workers::GRACE;
 use crate::commands::args::Repeating;
 use crate::files::run_folder::RunFolder;
@@ -29,6 +31,7 @@ pub(super) struct FailedRun {
     /// The description of the finding in this run.
     pub(super) what: String,
     rates: Rates,
+    occurred: BTreeSet<Occurrence>,
 }
 
 impl FailedRun {
@@ -50,6 +53,7 @@ impl FailedRun {
         }
         Ok(FailedRun {
             plan: decided.plan().clone(),
+            occurred: Occurrence::all_of(&decided),
             rates,
             signature,
             what,
@@ -67,11 +71,24 @@ impl FailedRun {
         self.rates.with(&self.settings(plan))
     }
 
+    /// For each occurrence that all red runs had, the finding's rate in the `measured` runs that
+    /// had it. If those were not counted, only the red runs are known to have had it.
+    pub(super) fn rates_with(&self, measured: &Measured) -> Vec<(Occurrence, Rate)> {
+        let hits = measured.rate.hits;
+        let of_red_runs = || self.occurred.iter().map(|what| (*what, hits)).collect();
+        let runs_with = measured.runs_with.clone().unwrap_or_else(of_red_runs);
+        let rates = runs_with.into_iter();
+        rates
+            .map(|(what, runs)| (what, Rate::of(hits, runs)))
+            .collect()
+    }
+
     /// The failure rate that a fix has to get below: the rate measured under the settings of
     /// `plan`, or else under the original run's. Rates under other settings are not comparable.
-    pub(super) fn rate_to_beat(&self, plan: &RunSpec) -> Result<Rate, Failure> {
-        let rates = [plan, &self.plan].map(|plan| self.measured(plan).rate);
-        rates.into_iter().find(|rate| rate.hits > 0).ok_or_else(|| {
+    pub(super) fn rate_to_beat(&self, plan: &RunSpec) -> Result<Measured, Failure> {
+        let rates = [plan, &self.plan].map(|plan| self.measured(plan));
+        let known = rates.into_iter().find(|measured| measured.rate.hits > 0);
+        known.ok_or_else(|| {
             let mut why =
                 "the finding's rate is unknown, so no number of passes can show a fix".to_owned();
             let run = self.quoted_path();
@@ -113,6 +130,7 @@ impl FailedRun {
             early_end: self.rates.early_end.map(Duration::from_secs),
             // Skip run 0, the recorded one: it was picked for failing, and would bias the rate.
             first: 1 + self.measured(plan).made,
+            needs: RunsWith::new(),
             jobs: how.jobs,
             duration: None,
             grace: GRACE,
@@ -122,9 +140,16 @@ impl FailedRun {
         }
     }
 
-    /// Saves the updated rate of `plan` in `rate.json`, after `made` further runs.
-    pub(super) fn store(&mut self, plan: &RunSpec, rate: Rate, made: u64) -> Result<(), Failure> {
-        let measured = Measured::new(rate, self.measured(plan).made + made);
+    /// Saves the updated rate of `plan` in `rate.json`, after further runs.
+    pub(super) fn store(&mut self, plan: &RunSpec, reruns: &RerunResults) -> Result<(), Failure> {
+        let before = self.measured(plan);
+        let mut runs_with = RunsWith::new();
+        for (what, rate) in self.rates_with(&before) {
+            if !reruns.occurrences.needless.contains(&what) {
+                runs_with.insert(what, rate.runs + reruns.occurrences.runs_with(what));
+            }
+        }
+        let measured = Measured::new(reruns.rate, before.made + reruns.made, runs_with);
         self.rates.set(self.settings(plan), measured);
         self.rates.write(&self.folder)
     }

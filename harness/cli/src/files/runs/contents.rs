@@ -7,7 +7,7 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use crate::files::disk;
-use crate::files::run_folder::{PAGE, RunFolder, SHRUNK};
+use crate::files::run_folder::{PAGE, RunFolder, SHRUNK, UNSHRUNK};
 
 /// The file that allows a run's folder to be removed. It has the outcome, once there is one.
 pub(super) const MARK: &str = ".removable";
@@ -15,8 +15,9 @@ pub(super) const MARK: &str = ".removable";
 const LIST: &str = ".contents";
 
 /// The files that the end of a run, `report` or `shrink` may write after the [`LIST`].
-const WRITTEN_LATER: [&str; 8] = [
+const WRITTEN_LATER: [&str; 9] = [
     SHRUNK,
+    UNSHRUNK,
     MARK,
     LIST,
     PAGE,

@@ -1,0 +1,64 @@
+"""A store in which n1 leads and has all data. The file `quirk` names one oddity."""
+
+import ctypes
+import itertools
+import json
+import platform
+import sys
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
+
+node, ip, port, data = sys.argv[1:]
+quirk = Path("quirk").read_text()
+polls = itertools.count()
+reads = itertools.count()
+
+if quirk == "needs-aio":
+    io_setup = 206 if platform.machine() == "x86_64" else 0
+    if ctypes.CDLL(None).syscall(io_setup, 1, ctypes.byref(ctypes.c_ulong())) < 0:
+        sys.exit("the storage does not start")
+
+
+def status():
+    poll = next(polls)
+    if quirk == "steps-down":
+        # n2 leads in term 1, and gives its old role with the new term as it hands over to n1.
+        leads = poll <= 10 if node == "n2" else poll >= 5
+        return {"leads": leads, "term": 2 if poll >= (10 if node == "n2" else 5) else 1}
+    return {"leads": node == "n1" or (quirk == "second-leader" and poll == 10), "term": 1}
+
+
+class Store(BaseHTTPRequestHandler):
+    def do_GET(self):
+        _, key, *value = self.path.split("/")
+        file = Path(data, key)
+        if key == "status":
+            self.answer(200, json.dumps(status()))
+        elif node != "n1":
+            self.answer(409, "")
+        elif value:
+            Path(data, "draft").write_text(value[0])
+            Path(data, "draft").replace(file)
+            self.answer(200, "")
+        elif quirk == "refuses-reads":
+            self.answer(500, "")
+        elif quirk == "errors" and next(reads) % 5 == 4:
+            self.answer(200, f"Error: read {next(reads)} timed out")
+        else:
+            self.answer(200, file.read_text() if file.exists() else "")
+
+    def answer(self, code, text):
+        self.send_response(code)
+        self.send_header("Content-Length", str(len(text)))
+        self.end_headers()
+        self.wfile.write(text.encode())
+
+    def log_message(self, *_):
+        pass
+
+
+if quirk in ("forgets", "refuses-reads"):
+    for stored in Path(data).iterdir():
+        stored.unlink()
+HTTPServer.request_queue_size = 128
+HTTPServer((ip, int(port)), Store).serve_forever()
