@@ -3,7 +3,7 @@
 use crate::program::{Answer, file, typed};
 
 fn run(plan: &str) -> Answer {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = tempfile::tempdir().expect("a temporary folder");
     file(folder.path(), "plan.toml", plan);
     typed(folder.path(), "run plan.toml --verbose")
 }

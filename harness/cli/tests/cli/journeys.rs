@@ -136,10 +136,15 @@ fn simulated(cause: &str, target: &str, bug: &str, more: &str) {
     file(at, "scenario.toml", scenario);
     let change = &|run: &str, is_fixed: bool| {
         let kept = fs::read_dir(at.join("testimony-regressions")).expect("a kept plan");
-        let plans = [at.join("scenario.toml"), at.join(run).join("plan.toml")];
+        let of_run = |name| at.join(run).join(name);
+        let plans = [
+            at.join("scenario.toml"),
+            of_run("plan.toml"),
+            of_run("unshrunk.toml"),
+        ];
         for plan in kept.flatten().map(|entry| entry.path()).chain(plans) {
             let text = fs::read_to_string(&plan).expect("a plan");
-            let changed = text.replace(&line, if is_fixed { "" } else { &line });
+            let changed = text.replace(&line, if is_fixed { "\n" } else { &line });
             fs::write(plan, changed).expect("it can be written");
         }
     };

@@ -64,11 +64,11 @@ impl Regression {
 
     pub(super) fn read(file: &Path) -> anyhow::Result<Self> {
         let text = fs::read_to_string(file)?;
-        let parse = |text: &str, name| {
+        let parse = |text: &str| {
             let plan = Plan::from_toml(text).and_then(RunSpec::try_from);
-            plan.map_err(|error| placed(error, name, text))
+            plan.map_err(|error| placed(error, "the plan", text))
         };
-        let plan = parse(&text, "the plan")?;
+        let plan = parse(&text)?;
 
         let line_after = |start| text.lines().find_map(|line| line.strip_prefix(start));
         let runs = match line_after(RUNS) {
@@ -87,7 +87,8 @@ impl Regression {
         let quoted = Vec::from_iter(rest.filter_map(|line| line.strip_prefix(QUOTE)));
         let mut unshrunk = None;
         if !quoted.is_empty() {
-            unshrunk = Some(parse(&quoted.join("\n"), "the plan from before shrinking")?);
+            let plan = parse(&quoted.join("\n"));
+            unshrunk = Some(plan.context("the plan from before shrinking, in its last comments")?);
         }
         Ok(Regression {
             plan,

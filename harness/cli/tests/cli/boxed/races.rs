@@ -38,7 +38,9 @@ fn an_unlocked_addition_is_found_named_replayed_and_searched_for_after_a_rebuild
     let red = here.join("runs/latest").canonicalize().unwrap();
     assert_eq!(text_of(&red, "holds.jsonl").lines().count(), 1);
     // Only the original is marked as the result of shrinking.
-    std::fs::remove_file(red.join(".shrunk")).unwrap();
+    for name in [".shrunk", "unshrunk.toml"] {
+        std::fs::remove_file(red.join(name)).unwrap();
+    }
     let (there, replayed) = replay_elsewhere(&red, "").unwrap();
     replayed.exits_with(1);
     assert_same_bytes(&red, &there.path().join("runs/latest"));
