@@ -35,7 +35,7 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
-use crate::finding::Monitor;
+use crate::finding::{Monitor, TakeAway};
 use crate::plan::virtual_lab::Behaviours;
 use crate::plan::{CALL_GRACE, Plan, RunSpec, Tempo};
 use crate::recording::summary::RunSummary;
@@ -53,6 +53,7 @@ use processes::{Caller, OpenCall, Processes, Purpose};
 use real_time::RealTime;
 use recovery::load::LoadLimit;
 use recovery::lower_rate::LowerRate;
+use recovery::majorities::Majorities;
 use signal::{Command, Phase, Signal};
 
 /// The delay before retrying work that is due but blocked, for example because all clients are
@@ -94,6 +95,14 @@ pub struct Conductor {
     healed_at: Option<Nanos>,
     /// How long after the last heal every node had served.
     recovered_after: Option<Duration>,
+    /// How the run leaves a bare majority, if it does.
+    take_away: Option<TakeAway>,
+    /// The control or the check of the bare majorities, while one is under way.
+    majorities: Option<Majorities>,
+    /// The sets of followers without which the cluster has served before the faults.
+    served_without: BTreeSet<BTreeSet<NodeName>>,
+    /// `recovered_after` as it was before the check of the bare majorities, once that has begun.
+    first_recovery: Option<Duration>,
     /// When each node first served after a fault began or ended.
     settled_at: BTreeMap<NodeName, Nanos>,
     /// The nodes through which an update has completed since the last heal. A read counts if the
@@ -182,6 +191,12 @@ impl Conductor {
             settled_at: BTreeMap::new(),
             recovered_nodes: BTreeSet::new(),
             first_request_at: BTreeMap::new(),
+
+            // Whether each node counts towards a majority.
+            take_away: spec.take_away(),
+            majorities: None,
+            served_without: BTreeSet::new(),
+            first_recovery: None,
 
             // The final reads and the results.
             past_reads: may_add_final_reads.then(PastReads::default),
@@ -387,6 +402,8 @@ impl Conductor {
         self.interruptions += 1;
         self.summary.interrupted = true;
         match self.phase {
+            // The control first brings its nodes back, and the warm-up then ends the run.
+            Phase::WarmUp if self.majorities.is_some() && self.interruptions < 2 => Vec::new(),
             Phase::WarmUp | Phase::Faults => self.heal(),
             Phase::Healing | Phase::FinalReads if self.interruptions < 2 => Vec::new(),
             Phase::Starting | Phase::Healing | Phase::FinalReads => {
@@ -410,6 +427,9 @@ impl Conductor {
             self.record_served_call(&request.call, outcome);
         }
         self.pass_outcome_to_issuer(process, &request, outcome);
+        if let Some(majorities) = &mut self.majorities {
+            majorities.note_call(&request, outcome, has_served);
+        }
 
         // Only a call that began after the last heal shows that the node has recovered.
         let began_after_heal = self.healed_at.is_some_and(|at| request.invoked_at >= at);
@@ -483,8 +503,8 @@ impl Conductor {
         }
         match self.phase {
             Phase::Starting | Phase::Done => {}
-            Phase::WarmUp => self.work(commands),
-            Phase::Faults | Phase::Healing => {
+            Phase::WarmUp if self.majorities.is_none() => self.work(commands),
+            Phase::WarmUp | Phase::Faults | Phase::Healing => {
                 commands.extend(self.injections.advance(self.now, self.status.as_ref()));
                 self.work(commands);
             }
@@ -494,6 +514,9 @@ impl Conductor {
 
     fn next_phase(&mut self) -> Vec<Command> {
         match self.phase {
+            Phase::WarmUp | Phase::Healing if self.majorities.is_some() => {
+                return self.advance_majorities();
+            }
             Phase::WarmUp => return self.warm_up(),
             Phase::Faults => return self.end_faults_if_over(),
             Phase::Healing => self.advance_healing(),

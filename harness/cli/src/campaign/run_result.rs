@@ -68,6 +68,7 @@ pub(crate) struct RunResult {
     pub(crate) summary: RunSummary,
     /// See [`testimony_report::Report::restarts`]. It is 0 for a run in memory.
     pub(crate) restarts: u64,
+    pub(crate) has_judged_majorities: bool,
     pub(crate) coverage: OwnCoverage,
     pub(crate) strikes: StrikeLog,
     /// How many faults were triggered by events, if the run ended before it wrote their log.
@@ -147,6 +148,7 @@ impl RunResult {
             // There are no measurements, logs or reports.
             summary: RunSummary::default(),
             restarts: 0,
+            has_judged_majorities: false,
             coverage: OwnCoverage::default(),
             virtual_micros: 0,
             failover: None,
@@ -366,6 +368,7 @@ impl RunResult {
         RunResult {
             harm: report.harm(),
             restarts: report.restarts(),
+            has_judged_majorities: report.has_judged_majorities(),
             refused_calls: run.map(RunFacts::refused_calls).unwrap_or_default(),
             panics: tolerated_panics,
             cause: report.cause().map(|(kind, what)| (kind.to_owned(), what)),

@@ -403,7 +403,7 @@ impl DecidedRun {
         has_interleavings.then(|| self.with_limits(format!("testimony replay {folder}")))
     }
 
-    /// How many injections took effect that the plan does not list.
+    /// How many injections of triggers took effect.
     pub(crate) fn strikes(&self) -> usize {
         let is_listed = |id| {
             self.plan()
@@ -411,7 +411,13 @@ impl DecidedRun {
                 .iter()
                 .any(|planned| planned.id == id)
         };
-        let all = self.artifacts.injections.iter();
+        let Some(run) = self.report().run else {
+            return 0;
+        };
+        let all = run
+            .injections
+            .iter()
+            .filter(|record| !run.is_absence(record));
         all.filter(|record| record.verified && !is_listed(record.injection))
             .count()
     }

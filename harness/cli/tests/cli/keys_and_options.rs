@@ -50,6 +50,7 @@ const KEYS: &str = "
     system.setup.command = 'true' | process virtual netns compose external
     system.replica.digest.path = '/d' | process virtual netns compose external
     findings.patience = '3s' | process virtual netns compose external maelstrom
+    findings.take_away = 'pause' | process virtual netns compose external maelstrom
     findings.needs_restart = ['pause-one'] | process virtual netns compose maelstrom
     findings.panic = 'finding' | process virtual netns compose maelstrom
     findings.expected_exits = [{ code = 3 }] | process virtual netns compose maelstrom

@@ -108,9 +108,11 @@ impl Conductor {
     }
 
     /// Whether the workload generates random calls now. If the plan lists its calls, it does so
-    /// only to probe the nodes after the last heal. With a workload program it never does.
+    /// only to probe the nodes after the last heal. With a workload program it never does, nor
+    /// while the run tries bare majorities.
     pub(super) fn draws(&self) -> bool {
         !self.has_program
+            && self.majorities.is_none()
             && self.calls.as_ref().is_none_or(|calls| {
                 calls.probes
                     && calls.are_over()

@@ -1,5 +1,6 @@
 //! The life of every planned injection: waiting, asked for, in effect, being healed, over.
 
+pub(super) mod absences;
 mod backlog;
 mod hold;
 mod lag;
@@ -49,6 +50,8 @@ struct Injection {
     /// Present if a trigger started this injection, so that the plan does not list it.
     struck: Option<Struck>,
     backlog: Option<backlog::Growing>,
+    /// Whether the injection only serves to leave a bare majority.
+    is_absence: bool,
 }
 
 impl Injection {
@@ -63,6 +66,7 @@ impl Injection {
             excused_heals: 0,
             struck: None,
             backlog: None,
+            is_absence: false,
         }
     }
 }
@@ -198,10 +202,12 @@ impl Injections {
             self.skip_unfired_triggers();
         }
         self.closing = true;
+        let mut commands = Vec::from_iter(self.end_absence(now));
         let reason = if interrupted { CUT_OFF } else { TOO_LATE };
         let skipped = self.skip_waiting(Trouble::Skipped, reason);
         self.cut_off += if interrupted { skipped } else { 0 };
-        self.advance(now, None)
+        commands.extend(self.advance(now, None));
+        commands
     }
 
     /// No further fault begins, since the outcome of the run is decided.
@@ -268,6 +274,9 @@ impl Injections {
         } else {
             State::Active(now + injection.planned.duration)
         };
+        if injection.is_absence {
+            return true;
+        }
         let counts = self.counts_of(index);
         counts.verified += 1;
         counts.healed += u64::from(instant);
@@ -290,7 +299,7 @@ impl Injections {
             return false;
         };
         self.list[index].state = State::Over;
-        if self.list[index].verified {
+        if self.list[index].verified && !self.list[index].is_absence {
             self.counts_of(index).healed += 1;
         }
         true
@@ -336,6 +345,11 @@ impl Injections {
             .filter(|injection| injection.state == State::Lasting);
         let mut actions = lasting.filter_map(|injection| injection.action.as_ref());
         self.refusing.contains(node) || actions.any(|action| action.lives().contains(node))
+    }
+
+    /// Whether an injection stops, kills or removes the node at present.
+    pub(super) fn is_down(&self, node: &NodeName) -> bool {
+        self.down().contains(node)
     }
 
     /// The next time at which an injection begins, ends or times out.
@@ -515,7 +529,9 @@ impl Injections {
     }
 
     fn heal_due(&mut self, index: usize, now: Nanos) -> Vec<Command> {
-        let ends_now = self.closing || self.without_process.contains(&self.list[index].planned.id);
+        let injection = &self.list[index];
+        let ends_now = (self.closing && !injection.is_absence)
+            || self.without_process.contains(&injection.planned.id);
         match self.list[index].state {
             State::Requested(until) if until <= now => {
                 let waited = crate::units::span::format(self.verify_timeout);
@@ -594,6 +610,9 @@ impl Injections {
     fn give_up(&mut self, index: usize, trouble: Trouble, reason: &str) {
         let injection = &mut self.list[index];
         injection.state = State::Over;
+        if injection.is_absence && trouble != Trouble::HealFailed {
+            return;
+        }
         let id = injection.planned.id;
         let kind = injection.planned.kind;
         let counts = self.counts_of(index);

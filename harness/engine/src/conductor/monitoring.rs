@@ -47,6 +47,11 @@ impl Conductor {
     /// machine lets them run.
     pub fn awaited_nodes(&self) -> Vec<NodeName> {
         match self.phase {
+            Phase::Healing if self.majorities.is_some() => {
+                let mut nodes = self.remaining();
+                nodes.retain(|node| !self.injections.is_down(node));
+                nodes
+            }
             Phase::Healing if self.healed_at.is_some() => self.unserved_nodes(),
             Phase::FinalReads if self.behaviours.awaits_final_reads => self.remaining(),
             Phase::Done => self.remaining(),

@@ -97,6 +97,12 @@ impl Conductor {
         }
     }
 
+    pub(super) fn forget_present(&mut self) {
+        if let Some(real_time) = &mut self.real_time {
+            real_time.present.clear();
+        }
+    }
+
     /// Records the key of a completed call, so that the key must be read at the end. After a call
     /// without a key, all keys must.
     pub(super) fn note_completed(&mut self, call: &Call) {

@@ -3,6 +3,7 @@
 mod backlog;
 pub(super) mod load;
 pub(super) mod lower_rate;
+pub(super) mod majorities;
 
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -25,6 +26,8 @@ impl Conductor {
     /// all faults.
     pub(super) fn heal(&mut self) -> Vec<Command> {
         self.phase = Phase::Healing;
+        // A second interrupt does not wait for the control.
+        self.majorities = None;
         self.summary.worked = self.now.since(self.started_at);
         let warm_up = self
             .planned_warm_up
@@ -172,7 +175,22 @@ impl Conductor {
             self.monitor
                 .stayed_slow(self.now, slowdown.takes, slowdown.before);
         }
+        if self.begin_majorities() {
+            self.deadline = self.now;
+            return;
+        }
+        let after = after.max(self.first_recovery.unwrap_or_default());
         self.end_healing(Recovery::Recovered { after });
+    }
+
+    /// Has every node serve once more, since the run has taken some away.
+    pub(super) fn recover_again(&mut self) {
+        self.healed_at = None;
+        self.recovered_after = None;
+        self.recovered_nodes.clear();
+        self.first_request_at.clear();
+        self.forget_present();
+        self.deadline = self.now + self.healing_time();
     }
 
     /// Whether the run goes on until its clients get round to every node. A simulation keeps its

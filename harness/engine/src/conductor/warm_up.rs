@@ -39,6 +39,12 @@ impl Conductor {
         if self.planned_warm_up.is_some() {
             return self.give_up();
         }
+        if self.summary.interrupted {
+            return self.heal();
+        }
+        if self.begin_control() {
+            return self.advance_majorities();
+        }
         self.phase = Phase::Faults;
         self.summary.reached_faults = true;
         self.injections.open(&self.plan, self.deadline);

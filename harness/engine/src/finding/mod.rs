@@ -22,6 +22,7 @@ pub use exits::{Exit, Occasion, Shortage, in_sentences};
 pub use monitor::Monitor;
 pub(crate) use monitor::service::Restarts;
 pub use output::{Stream, printable, without_numbers};
+pub(crate) use patience::Wait;
 #[doc(hidden)]
 pub use patience::Waiting;
 pub use patience::{PATIENCE, Scheduling};
@@ -30,6 +31,6 @@ pub use record::listed;
 pub use record::{Finding, FindingKind, Severity, Symptom};
 pub use replicas::{Convergence, ReplicaState};
 pub(crate) use rules::Required;
-pub use rules::{ExpectedExit, FindingRules, PanicRule};
-pub(crate) use stalls::Silence;
+pub use rules::{ExpectedExit, FindingRules, PanicRule, TakeAway};
 pub(crate) use stalls::functions::is_failure;
+pub(crate) use stalls::{ATTEMPTS_MIN, Silence};

@@ -64,8 +64,8 @@ pub(super) struct Patience {
 
 /// A wait that does not count the time in which the machine is starved.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Wait {
-    pub(super) since: Nanos,
+pub(crate) struct Wait {
+    pub(crate) since: Nanos,
     lost_before: Duration,
 }
 

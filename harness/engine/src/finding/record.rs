@@ -78,6 +78,8 @@ pub enum Symptom {
     Behind,
     /// The cluster served under no fault, but did not change its members.
     MembersStuck,
+    /// A node no longer counted towards a majority after the faults.
+    OutsideMajority,
     /// The simulator's audit saw an invariant violated.
     Invariant {
         /// The invariant's name.
@@ -108,6 +110,7 @@ impl Symptom {
             Symptom::Slowdown => "slowdown",
             Symptom::Behind => "no catching up",
             Symptom::MembersStuck => "no change of members",
+            Symptom::OutsideMajority => "no part in a majority",
             Symptom::Invariant { name, .. } => name,
         }
     }

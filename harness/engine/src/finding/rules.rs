@@ -57,6 +57,9 @@ pub struct FindingRules {
     /// The kinds of faults whose heal restarts the nodes that they hit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub needs_restart: Vec<FaultKind>,
+    /// How the run takes nodes away, to see that each of the others counts towards a majority.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub take_away: Option<TakeAway>,
     /// Whether a fault with an excuse is left out if it would come too soon after another.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub spaced: bool,
@@ -76,6 +79,33 @@ pub enum PanicRule {
     Warning,
     /// A logged panic is not reported.
     Ignore,
+}
+
+/// How a run takes nodes away until a bare majority is left. Later releases may add ways.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum TakeAway {
+    /// The nodes are paused.
+    Pause,
+    /// The nodes are cut off from the others.
+    Partition,
+    /// The nodes are killed, and then restarted.
+    Kill,
+    /// No node is taken away, not even in a hunt.
+    Off,
+}
+
+impl TakeAway {
+    /// The kind of fault that the lab and the target have to support.
+    pub(crate) fn kind(self) -> Option<FaultKind> {
+        match self {
+            TakeAway::Pause => Some(FaultKind::PauseOne),
+            TakeAway::Partition => Some(FaultKind::Halves),
+            TakeAway::Kill => Some(FaultKind::KillOne),
+            TakeAway::Off => None,
+        }
+    }
 }
 
 /// An exit that the system makes on purpose. Every key that is given has to match.
@@ -119,6 +149,7 @@ impl Default for FindingRules {
             expected_exits: Vec::new(),
             excuses: Vec::new(),
             needs_restart: Vec::new(),
+            take_away: None,
             spaced: false,
             recurred: Vec::new(),
         }

@@ -169,7 +169,7 @@ fn kills_or_pauses_any(action: &Action, nodes: &[NodeName]) -> bool {
 
 /// A stall needs at least this many failed updates. A single one may have gone to a leader that was
 /// just lost.
-pub(super) const ATTEMPTS_MIN: u64 = 3;
+pub(crate) const ATTEMPTS_MIN: u64 = 3;
 
 /// A majority that has been connected, and has completed no update, since some time.
 #[derive(Clone, Debug)]

@@ -84,12 +84,13 @@ impl Hunt {
         runs
     }
 
-    /// The scenario on a small cluster, and without its triggers.
+    /// The scenario on a small cluster, and without its triggers and `findings.take_away`.
     fn without_triggers(&self, seed: u64) -> Scenario {
         let mut scenario = self.scenario.clone();
         scenario.draft.seed = Some(seed);
         scenario.draft.nodes = Some(self.small_cluster_nodes);
         scenario.keys.triggers.clear();
+        scenario.keys.findings.take_away = None;
         scenario
     }
 }

@@ -182,6 +182,7 @@ impl<'a> Run<'a> {
         if style.is_varied {
             self.draw_settings(&mut scenario);
         }
+        self.draw_take_away(&mut scenario);
         Ok(scenario)
     }
 

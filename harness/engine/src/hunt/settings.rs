@@ -1,5 +1,7 @@
 //! Draws the settings of one seed: those of the system, and those of the lab around it.
 
+mod majorities;
+
 use std::collections::BTreeMap;
 
 use testimony_core::Model;

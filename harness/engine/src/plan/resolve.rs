@@ -8,6 +8,7 @@ use super::spec::{RunSpec, own_test};
 use super::{Plan, PlanError, PlannedInjection, RunProfile, Scenario, TargetInfo, VERSION, compat};
 use crate::cluster::place::ClientPlace;
 use crate::fault::{Fault, FaultKind};
+use crate::finding::TakeAway;
 use crate::labs::Capability;
 use crate::labs::{LabKind, NodeSource};
 use crate::nemesis::{self, NemesisParams};
@@ -125,7 +126,8 @@ impl Scenario {
             spec.check_unstored()?;
         }
         spec.check_events()?;
-        for kind in spec.fault_kinds() {
+        let of_absences = spec.take_away().and_then(TakeAway::kind);
+        for kind in spec.fault_kinds().chain(of_absences) {
             spec.supports(target, kind)?;
             large_enough(kind, spec.nodes)?;
         }

@@ -133,7 +133,11 @@ impl Plan {
     /// The plan that lists the operations which a run of this plan made. Its clients do not work
     /// before the time of faults, so that all times are counted from one point.
     pub fn scripted(&self, events: &[Event]) -> Plan {
-        let mut plan = self.clone();
+        let spec = RunSpec::of(self);
+        let mut plan = match spec.take_away() {
+            Some(_) => spec.without_take_away(),
+            None => self.clone(),
+        };
         plan.script = Some(Script::of_recording(self, events));
         plan.warm_up = Duration::ZERO;
         plan.time += self.warm_up;

@@ -91,6 +91,9 @@ pub enum Excuse {
     SeenBriefly,
     /// A node that briefly claimed a term may have led in another one.
     MaybeOtherTerm,
+    /// The cluster did not serve without some nodes, and had not been tried without them while it
+    /// was healthy.
+    NoControl,
 }
 
 /// What an excuse holds responsible. That decides what a hunt does with the run.
@@ -215,6 +218,7 @@ impl Excuse {
             | Excuse::OutOfReach
             | Excuse::AfterDamage
             | Excuse::Overloaded
+            | Excuse::NoControl
             | Excuse::SilentService => scope(Test, &[Silence]),
             Excuse::NoMember | Excuse::Advancing => scope(Test, &[Silence, Divergence]),
             Excuse::MaybeOtherTerm => scope(Test, &[TwoLeaders]),
@@ -359,6 +363,10 @@ impl fmt::Display for Excuse {
             Excuse::MaybeOtherTerm => {
                 "It may have led in another term, if it reads its role and its term apart: read \
                  both under one lock, or set `findings.two_leaders = false`."
+            }
+            Excuse::NoControl => {
+                "The run had not tried that before the faults, since it never takes the leader \
+                 away. If the system always needs its first leader, set `findings.take_away` to `off`."
             }
             Excuse::NeverWorked => {
                 "No line of its output matches `completed`, so it may never have worked."

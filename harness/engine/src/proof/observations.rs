@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::cluster::node::NodeName;
 use crate::units::nanos::Nanos;
 
 /// A part of `ending.json`.
@@ -41,9 +42,28 @@ pub struct Observations {
     /// Whether no node was seen to lead in a term, so that no two leaders could be compared.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub lacks_terms: bool,
+    /// What the bare majorities have shown, if the run has tried any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub majorities: Option<MajorityRecord>,
+    /// The injections that only served to leave a bare majority.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub absences: BTreeSet<u64>,
     /// What the run could not look at.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<Unchecked>,
+}
+
+/// The result of taking nodes away.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum MajorityRecord {
+    /// After the faults, each node was part of a bare majority that served.
+    Served,
+    /// The cluster did not serve without these nodes even before the faults.
+    Needs(Vec<NodeName>),
+    /// The run could not try a bare majority with each node.
+    Incomplete,
 }
 
 /// A check that a run did not make, because the system neither shows nor promises what it needs.

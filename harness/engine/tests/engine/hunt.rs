@@ -6,6 +6,7 @@ mod seeds;
 
 use std::collections::BTreeSet;
 
+use testimony_engine::finding::TakeAway;
 use testimony_engine::hunt::{Hunt, Promises, Style};
 use testimony_engine::plan::Choices;
 use testimony_engine::trigger::{EventPattern, Strike, Trigger};
@@ -48,6 +49,32 @@ fn declared_sizes_are_drawn_unless_the_size_is_fixed() {
     assert_eq!(sizes("nodes = 7\nhunt.nodes = [1]", Style::Sharp), [7]);
     let none = Draft::from_toml("hunt.nodes = [0]").unwrap();
     assert!(Hunt::new(none, target(), Choices::new()).is_err());
+}
+
+#[test]
+fn some_runs_take_nodes_away_by_a_fault_that_the_scenario_allows() {
+    let listed = "injections = [{ at = '1s', duration = '1s', kind = 'kill-one', \
+                  fault = { do = 'kill', nodes = ['n2'] } }]";
+    for (scenario, expected) in [
+        ("", Some(TakeAway::Pause)),
+        ("nemesis = 'halves,kill-one'", Some(TakeAway::Partition)),
+        ("nodes = 3\nnemesis = 'kill-one'", Some(TakeAway::Kill)),
+        (&format!("nodes = 3\n{listed}"), Some(TakeAway::Kill)),
+        ("nodes = 5\nnemesis = 'kill-one'", None),
+        ("nodes = 2", None),
+        ("nemesis = 'slow-links'", None),
+        ("nemesis.duration = '100ms..300ms'", None),
+        ("findings.take_away = 'off'", Some(TakeAway::Off)),
+    ] {
+        let hunt = hunt(scenario);
+        let mut ways = Vec::new();
+        for seed in 0..10 {
+            let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
+            ways.extend(RunSpec::of(&plan).keys().findings.take_away);
+        }
+        ways.dedup();
+        assert_eq!(ways, Vec::from_iter(expected), "{scenario}");
+    }
 }
 
 #[test]

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
+use testimony_engine::finding::Finding;
+use testimony_engine::proof::MajorityRecord;
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Action, ClusterStatus, Command, Conductor, Link, Nanos, NodeName, NodeStatus, Phase, Plan,
@@ -62,6 +64,12 @@ pub(crate) struct Real {
     pub(crate) stuck: Option<(Value, Phase)>,
     /// A node whose reads all fail from this phase on.
     pub(crate) unreadable: Option<(NodeName, Phase)>,
+    /// A node that counts towards no majority for so long after the heal of its first kill.
+    pub(crate) behind: Option<(NodeName, Duration)>,
+    /// A node without which no call completes.
+    pub(crate) needed: Option<NodeName>,
+    /// Whether no status names a leader.
+    pub(crate) hides_leader: bool,
 }
 
 /// One operation as the lab saw it.
@@ -79,6 +87,8 @@ pub(crate) struct Outcome {
     pub(crate) seen: Vec<Seen>,
     pub(crate) summary: RunSummary,
     pub(crate) stretch: Option<Stretch>,
+    pub(crate) findings: Vec<Finding>,
+    pub(crate) majorities: Option<MajorityRecord>,
     /// When each injection was verified, and when its heal was.
     pub(crate) began: BTreeMap<u64, Nanos>,
     pub(crate) ended: BTreeMap<u64, Nanos>,
@@ -135,6 +145,8 @@ struct Lab<'a> {
     /// The last updates, to be undone if the leader takes them with it.
     undo: Vec<Undo>,
     updates: u64,
+    /// When the node that falls behind has caught up.
+    caught_up_at: Option<Nanos>,
     active: BTreeMap<u64, Action>,
     calling: BTreeSet<ProcessId>,
     retired: BTreeSet<ProcessId>,
@@ -182,6 +194,9 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Outcome {
     );
     lab.out.summary = lab.conductor.summary();
     lab.out.stretch = lab.conductor.stretch();
+    let monitor = lab.conductor.monitor();
+    lab.out.findings = monitor.findings();
+    lab.out.majorities = monitor.end_record(lab.now).observations.majorities;
     lab.out.ended_at = lab.now;
     lab.out.still_broken = lab.active;
     lab.out
@@ -209,6 +224,7 @@ impl<'a> Lab<'a> {
             stale: BTreeMap::new(),
             undo: Vec::new(),
             updates: 0,
+            caught_up_at: None,
             active: BTreeMap::new(),
             calling: BTreeSet::new(),
             retired: BTreeSet::new(),
@@ -218,6 +234,8 @@ impl<'a> Lab<'a> {
                 seen: Vec::new(),
                 summary: RunSummary::default(),
                 stretch: None,
+                findings: Vec::new(),
+                majorities: None,
                 began: BTreeMap::new(),
                 ended: BTreeMap::new(),
                 steps: 0,
@@ -399,6 +417,16 @@ impl<'a> Lab<'a> {
                 self.tell(Signal::HealFailed { injection, reason });
             }
             None => {
+                let behind = self
+                    .options
+                    .real
+                    .iter()
+                    .find_map(|real| real.behind.clone());
+                if let Some((node, time)) = behind
+                    && self.is_killed(&node)
+                {
+                    self.caught_up_at.get_or_insert(self.now + time);
+                }
                 self.active.remove(&injection);
                 self.out.ended.entry(injection).or_insert(self.now);
                 self.out.healed.insert(injection);
@@ -415,9 +443,10 @@ impl<'a> Lab<'a> {
     }
 
     fn status(&self) -> ClusterStatus {
+        let is_hidden = self.options.real.iter().any(|real| real.hides_leader);
         let node = |name: &NodeName| NodeStatus {
             alive: !self.is_down(name),
-            role: Some(if self.leader.as_ref() == Some(name) {
+            role: Some(if self.leader.as_ref() == Some(name) && !is_hidden {
                 Role::Leader
             } else {
                 Role::Follower
@@ -521,7 +550,7 @@ impl<'a> Lab<'a> {
             (millis(1), Ending::Fail("connection refused".into()))
         } else if call.f == Function::Read && self.is_unreadable(node) {
             (millis(1), Ending::Fail("status-500".into()))
-        } else if self.is_down(node) || self.is_stuck(&call) {
+        } else if self.is_down(node) || self.is_stuck(&call) || self.lacks_nodes() {
             (self.plan.call_timeout, Ending::Info("timeout".into()))
         } else {
             self.ask(&call, node)
@@ -532,6 +561,22 @@ impl<'a> Lab<'a> {
             _ => Duration::ZERO,
         };
         self.later(after + slower, Happening::Reply(index, ending));
+    }
+
+    /// Whether the leader lacks a node that it needs, or a majority of nodes that have caught up.
+    fn lacks_nodes(&self) -> bool {
+        let (Some(real), Some(leader)) = (&self.options.real, &self.leader) else {
+            return false;
+        };
+        let mut usable = self.nodes.clone();
+        usable.retain(|node| !self.is_down(node) && self.reaches(leader, node));
+        if let (Some((behind, _)), Some(caught_up_at)) = (&real.behind, self.caught_up_at)
+            && self.now < caught_up_at
+        {
+            usable.retain(|node| node != behind);
+        }
+        usable.len() <= self.nodes.len() / 2
+            || real.needed.iter().any(|node| !usable.contains(node))
     }
 
     fn is_unreadable(&self, node: &NodeName) -> bool {

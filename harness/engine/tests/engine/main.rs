@@ -18,6 +18,8 @@ mod hunt;
 #[cfg(test)]
 mod lab;
 #[cfg(test)]
+mod majorities;
+#[cfg(test)]
 mod plan;
 #[cfg(test)]
 mod power;

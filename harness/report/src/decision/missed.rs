@@ -43,6 +43,9 @@ pub(super) fn proofs(
 /// Whether too many of the faults have failed that were tried before this finding.
 fn lacks_faults_before(finding: &Finding, evidence: &Evidence<'_>) -> bool {
     let mut tries = evidence.injections.to_vec();
+    if let Some(seen) = evidence.observations() {
+        tries.retain(|record| !seen.absences.contains(&record.injection));
+    }
     // A finding about the whole run, such as a low availability, has no time.
     if finding.time.0 > 0 {
         tries.retain(|record| record.requested_at <= finding.time);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::proof::{Proof, Unchecked};
+use testimony_engine::proof::{MajorityRecord, Proof, Unchecked};
 
 use super::{Evidence, owed};
 
@@ -15,6 +15,7 @@ pub enum RunProperty {
     History,
     Uptime,
     Recovery,
+    Majorities,
     Progress,
     Leaders,
     Replicas,
@@ -32,7 +33,7 @@ pub enum RunProperty {
 #[doc(hidden)]
 pub struct Checked {
     pub runs: u64,
-    /// The key that would switch the check on, if a run lacked it and the scenario has such a key.
+    /// The key that would switch the check on, if no run had it and a scenario can.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
 }
@@ -48,6 +49,7 @@ impl RunProperty {
             RunProperty::History => "right answers",
             RunProperty::Uptime => "no crash",
             RunProperty::Recovery => "service after the faults",
+            RunProperty::Majorities => "each node in a majority",
             RunProperty::Progress => "progress under a fault",
             RunProperty::Leaders => "one leader in a term",
             RunProperty::Replicas => "equal replicas",
@@ -113,6 +115,14 @@ impl RunProperties {
                 let is_checked = plan.keys().require_progress.is_some();
                 properties.note(RunProperty::Progress, is_checked, Some("require_progress"));
             }
+            if plan.can_take_away() {
+                let record = evidence
+                    .observations()
+                    .and_then(|seen| seen.majorities.as_ref());
+                let is_checked = record == Some(&MajorityRecord::Served);
+                let key = record.is_none().then_some("findings.take_away");
+                properties.note(RunProperty::Majorities, is_checked, key);
+            }
         }
 
         let is_described = plan.description().is_some();
@@ -151,10 +161,14 @@ impl RunProperties {
     /// Adds the counts of other runs.
     pub fn add(&mut self, other: &RunProperties) {
         for (property, theirs) in &other.0 {
-            let ours = self.0.entry(*property).or_default();
+            let Some(ours) = self.0.get_mut(property) else {
+                self.0.insert(*property, theirs.clone());
+                continue;
+            };
             ours.runs = ours.runs.saturating_add(theirs.runs);
-            if ours.key.is_none() {
-                ours.key.clone_from(&theirs.key);
+            // A key is of no help if some run has had it.
+            if theirs.key.is_none() {
+                ours.key = None;
             }
         }
     }

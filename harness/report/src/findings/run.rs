@@ -553,6 +553,13 @@ impl<'a> RunFacts<'a> {
         words
     }
 
+    /// Whether the injection only served to leave a bare majority.
+    #[doc(hidden)]
+    pub fn is_absence(&self, record: &InjectionRecord) -> bool {
+        self.ending
+            .is_some_and(|ending| ending.observations.absences.contains(&record.injection))
+    }
+
     /// The nodes that died, that a fault took for good, or whose heal failed. A summary may say
     /// that they served, because their clients went on to another node.
     fn nodes_left_down(&self) -> Vec<&str> {

@@ -18,6 +18,8 @@ use crate::judge::decided_run::DecidedRun;
 pub(crate) enum Occurrence {
     Election,
     Restart,
+    /// The run has judged bare majorities after its faults, and has no other finding.
+    Majorities,
 }
 
 /// A number of runs for each occurrence.
@@ -32,18 +34,24 @@ pub(crate) struct Occurrences {
 }
 
 impl Occurrence {
-    const ALL: [Occurrence; 2] = [Occurrence::Election, Occurrence::Restart];
+    const ALL: [Occurrence; 3] = [
+        Occurrence::Election,
+        Occurrence::Restart,
+        Occurrence::Majorities,
+    ];
 
     /// What has occurred in a recorded run.
     pub(crate) fn all_of(run: &DecidedRun) -> BTreeSet<Occurrence> {
         let report = run.report();
         let facts = report.run.as_ref();
         let elections = facts.map_or(0, |facts| facts.summary.leader_changes);
-        Occurrence::counted(elections, report.restarts())
+        Occurrence::counted(elections, report.restarts(), report.has_judged_majorities())
     }
 
-    fn counted(elections: u64, restarts: u64) -> BTreeSet<Occurrence> {
-        let counts = Occurrence::ALL.into_iter().zip([elections, restarts]);
+    fn counted(elections: u64, restarts: u64, majorities: bool) -> BTreeSet<Occurrence> {
+        let counts = Occurrence::ALL
+            .into_iter()
+            .zip([elections, restarts, majorities.into()]);
         let occurred = counts.filter(|(_, count)| *count > 0);
         occurred.map(|(occurrence, _)| occurrence).collect()
     }
@@ -52,13 +60,27 @@ impl Occurrence {
         match self {
             Occurrence::Election => "a change of the leader",
             Occurrence::Restart => "a restart",
+            Occurrence::Majorities => "a check of each node in a majority",
+        }
+    }
+
+    fn advice(self) -> &'static str {
+        match self {
+            Occurrence::Election | Occurrence::Restart => {
+                "if you have raised a timeout, the faults of this plan are too short for it"
+            }
+            Occurrence::Majorities => "the row `majority` of a run's report says why it had none",
         }
     }
 }
 
 impl Occurrences {
     pub(super) fn add(&mut self, run: &RunResult, has_finding: bool) {
-        let occurred = Occurrence::counted(run.summary.leader_changes, run.restarts);
+        let occurred = Occurrence::counted(
+            run.summary.leader_changes,
+            run.restarts,
+            run.has_judged_majorities,
+        );
         for occurrence in Occurrence::ALL {
             if occurred.contains(&occurrence) {
                 *self.runs_with.entry(occurrence).or_default() += 1;
@@ -84,11 +106,11 @@ impl Occurrences {
         let mut needs = needed.iter();
         let (what, needed) = needs.find(|(what, needed)| self.runs_with(**what) < **needed)?;
         Some(format!(
-            "the finding came with {}, which only {} of {} had, and not the {needed} needed; if \
-             you have raised a timeout, the faults of this plan are too short for it",
+            "the finding came with {}, which only {} of {} had, and not the {needed} needed; {}",
             what.in_words(),
             self.runs_with(*what),
             counted(runs, "run"),
+            what.advice(),
         ))
     }
 }

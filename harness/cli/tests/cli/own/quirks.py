@@ -5,10 +5,12 @@ import itertools
 import json
 import platform
 import sys
+import threading
+from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
-node, ip, port, data = sys.argv[1:]
+node, ip, port, data, peers, peer_port = sys.argv[1:]
 quirk = Path("quirk").read_text()
 polls = itertools.count()
 reads = itertools.count()
@@ -17,6 +19,27 @@ if quirk == "needs-aio":
     io_setup = 206 if platform.machine() == "x86_64" else 0
     if ctypes.CDLL(None).syscall(io_setup, 1, ctypes.byref(ctypes.c_ulong())) < 0:
         sys.exit("the storage does not start")
+
+
+# Under "stays-behind", a follower that has restarted takes no further update.
+has_restarted = Path(data, "started").exists()
+Path(data, "started").touch()
+
+
+def takes_updates(peer):
+    connection = HTTPConnection(peer.split("=")[1], timeout=0.1)
+    try:
+        connection.request("GET", "/follow")
+        return connection.getresponse().status == 200
+    except OSError:
+        return False
+
+
+def has_followers():
+    if quirk not in ("stays-behind", "needs-all"):
+        return True
+    answers = map(takes_updates, peers.split(","))
+    return all(answers) if quirk == "needs-all" else any(answers)
 
 
 def status():
@@ -34,8 +57,12 @@ class Store(BaseHTTPRequestHandler):
         file = Path(data, key)
         if key == "status":
             self.answer(200, json.dumps(status()))
+        elif key == "follow":
+            self.answer(500 if has_restarted and quirk == "stays-behind" else 200, "")
         elif node != "n1":
             self.answer(409, "")
+        elif value and not has_followers():
+            self.answer(504, "")
         elif value:
             Path(data, "draft").write_text(value[0])
             Path(data, "draft").replace(file)
@@ -61,4 +88,5 @@ if quirk in ("forgets", "refuses-reads"):
     for stored in Path(data).iterdir():
         stored.unlink()
 HTTPServer.request_queue_size = 128
+threading.Thread(target=HTTPServer((ip, int(peer_port)), Store).serve_forever, daemon=True).start()
 HTTPServer((ip, int(port)), Store).serve_forever()

@@ -8,7 +8,7 @@ use crate::program::{file, text_of, typed};
 
 const SYSTEM: &str = r#"
 [system]
-start.command = ["python3", "-SE", "quirks.py", "{node}", "{ip}", "{port}", "{data}"]
+start.command = ["python3", "-SE", "quirks.py", "{node}", "{ip}", "{port}", "{data}", "{peers}", "{peer-port}"]
 leader = { path = "/status", role = "/leads", leads = true, term = "/term" }
 http.read = { path = "/{key}", value = "body", ok = 200, elsewhere = 409 }
 http.write = { method = "GET", path = "/{key}/{value}", ok = 200, elsewhere = 409 }
@@ -72,6 +72,35 @@ fn a_second_leader_that_is_seen_once_leaves_the_run_open_and_is_found_if_it_recu
     let repeat = "nodes = 2\nfindings.recurred = ['leaders']";
     change(at, SCENARIO, "nodes = 2", repeat);
     typed(at, "run").exits_with(1);
+}
+
+#[cfg(slow_tests)]
+#[test]
+fn a_follower_that_stays_behind_is_found_and_a_store_that_needs_it_is_not_fixed() {
+    let keys = "nodes = 3\nwarm_up = '500ms'\ntime = '2s'\nfindings.patience = '4s'\n\
+                injections = [{ at = '0s', duration = '1s', kind = 'kill-one', \
+                fault = { do = 'kill', nodes = ['n3'] } }]";
+    let Some(folder) = server("stays-behind", "virtual", keys) else {
+        return;
+    };
+    let at = folder.path();
+    let passed = typed(at, "run").exits_with(0);
+    passed.says(&["each node in a majority (`findings.take_away`)"]);
+
+    change(
+        at,
+        SCENARIO,
+        "nodes = 3",
+        "nodes = 3\nfindings.take_away = 'pause'",
+    );
+    let red = typed(at, "run").exits_with(1);
+    red.says(&["n3 did not count towards a majority"]);
+
+    file(at, "quirk", "needs-all");
+    let undecided = typed(at, "confirm runs/latest --fixed").exits_with(3);
+    undecided.says(&["a check of each node in a majority"]);
+    let passed = typed(at, "run").exits_with(0);
+    passed.says(&["not checked, because the cluster did not serve without n2"]);
 }
 
 #[cfg(slow_tests)]

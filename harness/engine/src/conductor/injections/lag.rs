@@ -68,7 +68,7 @@ impl Injection {
     /// The planned moment of the next step that the lab has to verify.
     fn next_step(&self) -> Option<Nanos> {
         match self.state {
-            _ if self.struck.is_some() => None,
+            _ if self.struck.is_some() || self.is_absence => None,
             State::Waiting | State::Requested(_) => Some(self.at),
             State::Active(_) | State::Healing(_) => Some(self.at + self.planned.duration),
             State::Unhealed | State::Lasting | State::Over => None,

@@ -99,7 +99,7 @@ impl Strikes {
         self.triggers.expect_bursts();
     }
 
-    fn next_id(&mut self) -> u64 {
+    pub(super) fn next_id(&mut self) -> u64 {
         self.last_id = self.last_id.wrapping_add(1);
         self.last_id
     }
@@ -144,9 +144,7 @@ impl Injections {
 
     /// Whether a fault has taken down the node with this index.
     fn is_node_down(&self, node: usize) -> bool {
-        self.nodes
-            .get(node)
-            .is_some_and(|name| self.down().contains(name))
+        self.nodes.get(node).is_some_and(|name| self.is_down(name))
     }
 
     /// Schedules the fault of each trigger that `event` fires. Returns whether any fired.

@@ -345,6 +345,12 @@ impl Monitor {
         self.report(finding);
     }
 
+    /// Reports that a bare majority does not serve. It need not if a member may be missing.
+    pub(crate) fn report_needed_nodes(&mut self, finding: Finding) {
+        let excuse = (!self.outsiders().is_empty()).then_some(Excuse::NoMember);
+        self.report(finding.with_any(excuse));
+    }
+
     /// Reports that an update still takes this long at best, where it took `before` without faults.
     pub(crate) fn stayed_slow(&mut self, now: Nanos, takes: Duration, before: Duration) {
         let text = format!(

@@ -39,7 +39,12 @@ impl Monitor {
         self.judge_wait(Wait::by_the_clock(since), nodes, limit, now)
     }
 
-    pub(super) fn judge_wait(
+    /// Begins a wait that does not count the time in which the machine is starved.
+    pub(crate) fn begin_wait(&self, now: Nanos) -> Wait {
+        self.patience.begin(now)
+    }
+
+    pub(crate) fn judge_wait(
         &self,
         wait: Wait,
         nodes: &[NodeName],

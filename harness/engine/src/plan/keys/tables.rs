@@ -10,7 +10,7 @@ use super::shape::{SEED, SETTING, names};
 use super::unused;
 use crate::cluster::status::Role;
 use crate::fault::FaultKind;
-use crate::finding::{Excusable, FindingRules, PanicRule};
+use crate::finding::{Excusable, FindingRules, PanicRule, TakeAway};
 use crate::plan::NODES_MAX;
 use crate::plan::spec::hunt_keys::LinkOrder;
 use crate::plan::spec::tempo::Until;
@@ -72,6 +72,16 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
         ignored_by_lab: |spec, _| {
             !spec.starts_programs() && !spec.keys.findings.needs_restart.is_empty()
         },
+    }
+    /// how the run takes nodes away, to see that [each of the others counts towards a
+    /// majority](../how-it-works/findings.md#each-node-in-a-majority)
+    "findings.take_away": Word(names::<TakeAway>) = r#""pause""#,
+        default "`off`; a hunt sets it in some runs" {
+        overlay: replace!(findings.take_away),
+        ignored_by_lab: |spec, _| {
+            spec.lab_kind().is_simulated() && spec.keys.findings.take_away.is_some()
+        },
+        ignored_by_workload: unused::take_away,
     }
     /// whether a fault with an excuse is left out if it would come too soon after another
     "findings.spaced": Boolean = "true", default "false; true in a hunt" {

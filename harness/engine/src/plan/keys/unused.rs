@@ -32,6 +32,14 @@ pub(super) fn value_size(spec: &RunSpec) -> Option<String> {
     (spec.keys.value_size > Some(0) && !spec.writes_plain_values()).then(|| place.to_owned())
 }
 
+pub(super) fn take_away(spec: &RunSpec) -> Option<String> {
+    let way = spec.keys.findings.take_away?;
+    let is_ignored = way.kind().is_some() && !spec.can_take_away();
+    let place = "with fewer than 3 or more than 7 nodes, listed calls, a workload program, \
+                 `updates_until` or `findings.stall = false`";
+    (is_ignored && !spec.lab_kind().is_simulated()).then(|| place.to_owned())
+}
+
 fn sentence(row: &KeyRow, place: &str) -> String {
     let name = row.name;
     let prefix = format!("{name}.");

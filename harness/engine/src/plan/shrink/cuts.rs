@@ -22,6 +22,11 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
     let generates_calls = plan.script.is_none() && spec.workload_program().is_none();
     let mut candidates = Vec::new();
 
+    // Listed calls cannot follow the control of the majorities, which few findings need.
+    if spec.take_away().is_some() {
+        candidates.push(("injections", spec.without_take_away()));
+    }
+
     // Try the last few faults first, because they cause most failures.
     for smaller in with_only_last_faults(&spec) {
         candidates.push(("injections", smaller));

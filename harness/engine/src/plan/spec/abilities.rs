@@ -1,10 +1,17 @@
 //! Says which of the keys for real servers a plan's lab, system and workload can obey.
 
+use std::ops::RangeInclusive;
+
 use testimony_core::Model;
 
 use super::RunSpec;
 use crate::fault::FaultKind;
+use crate::finding::TakeAway;
 use crate::labs::{Capability, NodeSource};
+use crate::plan::Plan;
+
+/// Fewer nodes can spare none, and more have too many minorities to try each.
+const NODES_WITH_MINORITIES: RangeInclusive<u32> = 3..=7;
 
 impl RunSpec {
     /// Whether `value_size` has an effect. A user's server may still refuse such values, which its
@@ -22,6 +29,30 @@ impl RunSpec {
     /// `fail-call` need.
     pub fn can_hold_calls(&self) -> bool {
         self.lab_kind().can(Capability::Disks) && !self.lab_kind().is_simulated()
+    }
+
+    /// Whether `findings.take_away` has an effect. The run has to be free to call updates.
+    #[doc(hidden)]
+    pub fn can_take_away(&self) -> bool {
+        !self.lab_kind().is_simulated()
+            && NODES_WITH_MINORITIES.contains(&self.nodes)
+            && self.script.is_none()
+            && self.workload_program().is_none()
+            && self.keys.updates_until.is_none()
+            && self.keys.findings.stall
+    }
+
+    /// How the run takes nodes away to leave a bare majority, if it does.
+    pub(crate) fn take_away(&self) -> Option<TakeAway> {
+        let way = self.keys.findings.take_away?;
+        (way != TakeAway::Off && self.can_take_away()).then_some(way)
+    }
+
+    /// The same plan without `findings.take_away`.
+    pub(in crate::plan) fn without_take_away(&self) -> Plan {
+        let mut spec = self.clone();
+        spec.change_keys(|keys| keys.findings.take_away = None);
+        spec.into_plan()
     }
 
     /// Whether a trigger can wait for a sync. The lab sees syncs in the same way as it slows them.

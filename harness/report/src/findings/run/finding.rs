@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use testimony_checker::{Standing, Verdict};
 use testimony_engine::finding::{Finding, FindingKind, Severity, Symptom};
+use testimony_engine::proof::MajorityRecord;
 
 use crate::findings::property;
 use crate::findings::report::Report;
@@ -31,6 +32,16 @@ impl Violation {
 }
 
 impl Report<'_> {
+    /// Whether the run has judged bare majorities after its faults, and has no other finding.
+    #[doc(hidden)]
+    pub fn has_judged_majorities(&self) -> bool {
+        if self.signature().is_some() {
+            return self.finding().and_then(Finding::symptom) == Some(Symptom::OutsideMajority);
+        }
+        let ending = self.run.as_ref().and_then(|run| run.ending);
+        ending.is_some_and(|ending| ending.observations.majorities == Some(MajorityRecord::Served))
+    }
+
     /// The signature shared by all violations of the same bug: the name of the broken property, or
     /// the cause of the first finding.
     pub fn signature(&self) -> Option<String> {
@@ -193,7 +204,7 @@ pub(crate) fn advice_on(finding: &Finding) -> Option<&'static str> {
         Some(Symptom::SilenceAfterPanic | Symptom::Segfault) => return None,
         Some(symptom) => matches!(
             symptom,
-            Symptom::Outage | Symptom::Frozen | Symptom::IdleWorkload
+            Symptom::Outage | Symptom::Frozen | Symptom::IdleWorkload | Symptom::OutsideMajority
         ),
         None => !finding.lines.is_empty(),
     };

@@ -76,6 +76,7 @@ pub(super) fn properties(run: &RunFacts<'_>) -> Markup {
             RunProperty::Workload | RunProperty::Check => "1 run of it".to_owned(),
             RunProperty::Uptime
             | RunProperty::Recovery
+            | RunProperty::Majorities
             | RunProperty::Replicas
             | RunProperty::Agreement
             | RunProperty::Logs => nodes.clone(),

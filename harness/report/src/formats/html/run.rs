@@ -276,7 +276,7 @@ fn injections(run: &RunFacts<'_>) -> Markup {
 
     html! {
         p { (phrase::sentence(&run.faults_in_words())) "." }
-        @if !listed.is_empty() { (injection_table(&listed, run.plan.nodes as usize)) }
+        @if !listed.is_empty() { (injection_table(&listed, run)) }
         @for problem in run.troubles().iter().take(INJECTIONS_MAX) {
             p.note { (prose(problem)) "." }
         }
@@ -287,7 +287,7 @@ fn injections(run: &RunFacts<'_>) -> Markup {
 }
 
 /// Renders a table with a row for each injected fault.
-fn injection_table(records: &[&InjectionRecord], node_count: usize) -> Markup {
+fn injection_table(records: &[&InjectionRecord], run: &RunFacts<'_>) -> Markup {
     let headings = [
         "Kind",
         "What was done",
@@ -309,14 +309,19 @@ fn injection_table(records: &[&InjectionRecord], node_count: usize) -> Markup {
                         th.number[time_columns.contains(&column)] { (heading) }
                     }
                 } }
-                tbody { @for record in records { (injection_row(record, node_count)) } }
+                tbody { @for record in records { (injection_row(record, run)) } }
             }
         }
     }
 }
 
-fn injection_row(injection: &InjectionRecord, nodes: usize) -> Markup {
-    let action = links::action(&injection.action.to_string(), nodes);
+fn injection_row(injection: &InjectionRecord, run: &RunFacts<'_>) -> Markup {
+    let action = links::action(&injection.action.to_string(), run.plan.nodes as usize);
+    let note = match &injection.note {
+        Some(note) => note,
+        None if run.is_absence(injection) => "to leave a bare majority",
+        None => "",
+    };
     html! {
         tr {
             td.number { (injection.injection) }
@@ -327,7 +332,7 @@ fn injection_row(injection: &InjectionRecord, nodes: usize) -> Markup {
             td.number { (seconds_or_dash(injection.ended_at)) }
             td { (yes_or_no(injection.verified)) }
             td { (yes_or_no(injection.healed)) }
-            td.words { (prose(injection.note.as_deref().unwrap_or_default())) }
+            td.words { (prose(note)) }
         }
     }
 }
