@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::proof::{MajorityRecord, Proof, Unchecked};
+use testimony_engine::finding::listed;
+use testimony_engine::proof::{MajorityRecord, Observations, Proof, Unchecked};
 
 use super::{Evidence, owed};
 
@@ -33,9 +34,12 @@ pub enum RunProperty {
 #[doc(hidden)]
 pub struct Checked {
     pub runs: u64,
-    /// The key that would switch the check on, if no run had it and a scenario can.
+    /// The key that would switch the check on, if a run lacked it and the scenario has such a key.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
+    /// What kept a run from the check, although it was switched on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
 }
 
 /// The properties that apply to a run, or to many.
@@ -66,9 +70,12 @@ impl RunProperty {
 impl Checked {
     /// Says that no run has checked the property, and what would. `None` if one has.
     pub fn lack_in_words(&self) -> Option<String> {
-        (self.runs == 0).then(|| match &self.key {
-            Some(key) => format!("not checked; `{key}` switches it on"),
-            None => "not checked; the system does not show it, or no run gave a chance".to_owned(),
+        (self.runs == 0).then(|| match (&self.obstacle, &self.key) {
+            (Some(obstacle), _) => format!("not checked; {obstacle}"),
+            (None, Some(key)) => format!("not checked; `{key}` switches it on"),
+            (None, None) => {
+                "not checked; the system does not show it, or no run gave a chance".to_owned()
+            }
         })
     }
 }
@@ -116,12 +123,8 @@ impl RunProperties {
                 properties.note(RunProperty::Progress, is_checked, Some("require_progress"));
             }
             if plan.can_take_away() {
-                let record = evidence
-                    .observations()
-                    .and_then(|seen| seen.majorities.as_ref());
-                let is_checked = record == Some(&MajorityRecord::Served);
-                let key = record.is_none().then_some("findings.take_away");
-                properties.note(RunProperty::Majorities, is_checked, key);
+                let checked = majorities(evidence.observations());
+                properties.0.insert(RunProperty::Majorities, checked);
             }
         }
 
@@ -161,26 +164,46 @@ impl RunProperties {
     /// Adds the counts of other runs.
     pub fn add(&mut self, other: &RunProperties) {
         for (property, theirs) in &other.0 {
-            let Some(ours) = self.0.get_mut(property) else {
-                self.0.insert(*property, theirs.clone());
-                continue;
-            };
+            let ours = self.0.entry(*property).or_default();
             ours.runs = ours.runs.saturating_add(theirs.runs);
-            // A key is of no help if some run has had it.
-            if theirs.key.is_none() {
-                ours.key = None;
+            if ours.key.is_none() {
+                ours.key.clone_from(&theirs.key);
+            }
+            if ours.obstacle.is_none() {
+                ours.obstacle.clone_from(&theirs.obstacle);
             }
         }
     }
 
-    /// Names what no run has checked although a key would switch it on. `None` if there is nothing.
+    /// Names what no run has checked although a key switches it on. `None` if there is nothing.
     pub fn switched_off_in_words(&self) -> Option<String> {
         let mut names = Vec::new();
         for (property, checked) in &self.0 {
-            if let (0, Some(key)) = (checked.runs, &checked.key) {
-                names.push(format!("{} (`{key}`)", property.in_words()));
+            let name = property.in_words();
+            match (checked.runs, &checked.obstacle, &checked.key) {
+                (0, Some(obstacle), _) => names.push(format!("{name} ({obstacle})")),
+                (0, None, Some(key)) => names.push(format!("{name} (`{key}`)")),
+                _ => {}
             }
         }
         (!names.is_empty()).then(|| names.join(", "))
     }
+}
+
+fn majorities(seen: Option<&Observations>) -> Checked {
+    let mut checked = Checked::default();
+    match seen.and_then(|seen| seen.majorities.as_ref()) {
+        None => checked.key = Some("findings.take_away".to_owned()),
+        Some(MajorityRecord::Served) => checked.runs = 1,
+        Some(MajorityRecord::Needs(nodes)) => {
+            let nodes = listed(nodes);
+            checked.obstacle = Some(format!(
+                "no service without {nodes}, even before the faults"
+            ));
+        }
+        Some(MajorityRecord::Incomplete) => {
+            checked.obstacle = Some("other nodes could not be taken away".to_owned());
+        }
+    }
+    checked
 }

@@ -85,7 +85,10 @@ pub(super) fn error_as_value(found: &Counterexample, run: &RunFacts<'_>) -> Opti
                 let start = String::from_iter(word.chars().take(QUOTED_MAX));
                 format!("starts_with = {}", quoted(&start))
             };
-            format!("add `unknown = {{ status = {status}, {rule} }}` to [system.http.read]")
+            format!(
+                "add `unknown = {{ status = {status}, {rule} }}` to [system.http.read], \
+                 and to each other operation that can get this answer"
+            )
         }
         None => "let the client program answer it with `info`".to_owned(),
     };

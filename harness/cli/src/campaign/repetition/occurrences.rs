@@ -69,7 +69,7 @@ impl Occurrence {
             Occurrence::Election | Occurrence::Restart => {
                 "if you have raised a timeout, the faults of this plan are too short for it"
             }
-            Occurrence::Majorities => "the row `majority` of a run's report says why it had none",
+            Occurrence::Majorities => "the row `unchecked` of a run's report says why it had none",
         }
     }
 }

@@ -29,6 +29,8 @@ use crate::shell::stopwatch::Stopwatch;
 /// How long the other runs may go on after the finding that stops a hunt. One of them may be about
 /// to show another cause, but a long one would keep the report waiting for minutes.
 const AFTER_FINDING: Duration = Duration::from_secs(30);
+/// A hunt stops taking nodes away if so many runs have tried that in vain, and none with success.
+const FUTILE_TAKE_AWAYS: u32 = 3;
 /// The first runs get half of the time of a hunt, and at least this.
 pub(super) const FIRST_RUNS_MIN: Duration = Duration::from_secs(30);
 
@@ -50,6 +52,8 @@ pub(super) struct HuntRuns<'a, 'b> {
     effects: Mutex<BTreeMap<FaultKind, bool>>,
     /// The system calls that the system needs, and that the lab has to refuse for power losses.
     pub(super) refused_calls: OnceLock<Vec<String>>,
+    /// How many runs could not check their bare majorities. `None` once one has.
+    futile_take_aways: Mutex<Option<u32>>,
     /// When the first runs have used up their share of the hunt's time.
     first_runs_end: Option<Duration>,
     trials: Mutex<Trials>,
@@ -74,6 +78,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             stopped_at: OnceLock::new(),
             effects: Mutex::default(),
             refused_calls: OnceLock::new(),
+            futile_take_aways: Mutex::new(Some(0)),
             first_runs_end: sweep
                 .stop
                 .duration
@@ -311,6 +316,12 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         mut plan: RunSpec,
     ) -> Result<RunResult, Failure> {
         let stop_request = || StopRequest::at(self.watch, self.end_of(id), setup.lab);
+        // A system that needs all of its nodes would stand still for seconds in every run.
+        let is_drawn = setup.usual.keys().findings.take_away.is_none();
+        if is_drawn && *self.futile_take_aways() >= Some(FUTILE_TAKE_AWAYS) {
+            plan.change_keys(|keys| keys.findings.take_away = None);
+        }
+
         let own_size = setup.usual.keys().value_size;
         if plan.keys().value_size != own_size && !self.trials().has(TrialKind::RefusedValue) {
             let run = self
@@ -329,6 +340,19 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     }
 
     fn note_effects(&self, run: &RunResult) {
+        let has_tried = run
+            .plan
+            .as_ref()
+            .is_some_and(|plan| plan.keys().findings.take_away.is_some());
+        if run.has_judged_majorities {
+            *self.futile_take_aways() = None;
+        } else if has_tried
+            && run.outcome == RunOutcome::Pass
+            && let Some(count) = &mut *self.futile_take_aways()
+        {
+            *count += 1;
+        }
+
         let faults = run.summary.injections.iter();
         let faults = faults.filter(|(kind, counts)| {
             kind.depends_on_the_server() && counts.verified + counts.failed > 0
@@ -342,6 +366,12 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             }
             *effects.entry(*kind).or_default() |= counts.verified > 0;
         }
+    }
+
+    fn futile_take_aways(&self) -> MutexGuard<'_, Option<u32>> {
+        self.futile_take_aways
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn effects(&self) -> MutexGuard<'_, BTreeMap<FaultKind, bool>> {

@@ -100,7 +100,7 @@ fn a_follower_that_stays_behind_is_found_and_a_store_that_needs_it_is_not_fixed(
     let undecided = typed(at, "confirm runs/latest --fixed").exits_with(3);
     undecided.says(&["a check of each node in a majority"]);
     let passed = typed(at, "run").exits_with(0);
-    passed.says(&["not checked, because the cluster did not serve without n2"]);
+    passed.says(&["each node in a majority (no service without n2"]);
 }
 
 #[cfg(slow_tests)]

@@ -162,7 +162,7 @@ impl Conductor {
         match (state.step.clone(), self.injections.absence()) {
             (MajorityStep::Whole(_) | MajorityStep::Resting(_), _) if state.is_ending => {}
             (MajorityStep::Whole(wait), _) => {
-                commands.extend(self.await_whole_cluster(&mut state, wait))
+                commands.extend(self.await_whole_cluster(&mut state, wait));
             }
             (MajorityStep::Resting(wait), _) => self.rest(&mut state, wait),
             (MajorityStep::Leaving(_), AbsenceState::Requested)

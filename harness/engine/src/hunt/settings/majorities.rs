@@ -7,7 +7,7 @@ use crate::hunt::run::Run;
 use crate::plan::Scenario;
 use crate::trigger::Strike;
 
-/// Taking a node away can cure one that hangs, so most runs end without that.
+/// Taking a node away can cure a replica that is behind, so most runs compare replicas without it.
 const IS_CHECKED: &[(bool, Cards)] = &[(true, Cards::new(7, 0)), (false, Cards::new(13, 20))];
 /// The ways that leave most of a node's state as it is come first.
 const WAYS: [(TakeAway, Strike); 3] = [
@@ -20,8 +20,11 @@ impl Run<'_> {
     /// Sets `findings.take_away` in some runs, unless the scenario has it. The scenario must have
     /// its faults and its load already.
     pub(in crate::hunt) fn draw_take_away(&self, scenario: &mut Scenario) {
-        let is_dealt = self.dealer().deal(IS_CHECKED, "hunt majorities");
-        if !is_dealt || scenario.keys.findings.take_away.is_some() {
+        // Nothing else can show a follower that is behind, if the scenario reads no replicas.
+        let system = self.hunt.usual.description();
+        let is_only_check = system.is_some_and(|system| system.replica.is_none());
+        let is_wanted = is_only_check || self.dealer().deal(IS_CHECKED, "hunt majorities");
+        if !is_wanted || scenario.keys.findings.take_away.is_some() {
             return;
         }
         let Ok(plan) = scenario.clone().resolve(&self.hunt.target) else {

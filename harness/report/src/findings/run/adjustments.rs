@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use testimony_engine::Nanos;
-use testimony_engine::finding::listed;
-use testimony_engine::proof::{MajorityRecord, Observations};
+use testimony_engine::proof::Observations;
 
 use crate::words::phrase::counted;
 use crate::words::table::LabelledRow;
@@ -27,20 +26,6 @@ pub(super) fn remarks(seen: &Observations) -> Vec<LabelledRow> {
             "spaced",
             format!("the run left out {faults}, to keep time between its excuses"),
         ));
-    }
-
-    if let Some(record) = &seen.majorities {
-        let text = match record {
-            MajorityRecord::Served => "with other nodes taken away, each node counted".to_owned(),
-            MajorityRecord::Needs(nodes) => format!(
-                "not checked, because the cluster did not serve without {} even before the faults",
-                listed(nodes)
-            ),
-            MajorityRecord::Incomplete => "not checked, because the run could not take other \
-                nodes away from a whole cluster that served"
-                .to_owned(),
-        };
-        remarks.push(LabelledRow::new("majority", text));
     }
 
     let mut unwatched = Vec::new();
