@@ -22,7 +22,8 @@ const LABS: [(&str, &str); 7] = [
     ("sim", "target = 'raft'"),
 ];
 
-/// A value of each key that not every lab takes, and the labs that obey it.
+/// A value of each key that not every lab takes, and the labs that obey it. The scenarios for
+/// compose and for an external cluster have one node, which is too few for `findings.take_away`.
 const KEYS: &str = "
     clients_at = 'beside' | virtual netns
     disk = 'posix' | virtual netns
@@ -50,7 +51,7 @@ const KEYS: &str = "
     system.setup.command = 'true' | process virtual netns compose external
     system.replica.digest.path = '/d' | process virtual netns compose external
     findings.patience = '3s' | process virtual netns compose external maelstrom
-    findings.take_away = 'pause' | process virtual netns compose external maelstrom
+    findings.take_away = 'pause' | process virtual netns maelstrom
     findings.needs_restart = ['pause-one'] | process virtual netns compose maelstrom
     findings.panic = 'finding' | process virtual netns compose maelstrom
     findings.expected_exits = [{ code = 3 }] | process virtual netns compose maelstrom

@@ -89,7 +89,7 @@ pub(crate) struct Outcome {
     pub(crate) stretch: Option<Stretch>,
     pub(crate) findings: Vec<Finding>,
     pub(crate) majorities: Option<MajorityRecord>,
-    /// When each injection was verified, and when its heal was.
+    /// When each injection of the plan or a trigger was verified, and when each heal was.
     pub(crate) began: BTreeMap<u64, Nanos>,
     pub(crate) ended: BTreeMap<u64, Nanos>,
     pub(crate) steps: u64,
@@ -196,7 +196,9 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Outcome {
     lab.out.stretch = lab.conductor.stretch();
     let monitor = lab.conductor.monitor();
     lab.out.findings = monitor.findings();
-    lab.out.majorities = monitor.end_record(lab.now).observations.majorities;
+    let seen = monitor.end_record(lab.now).observations;
+    lab.out.majorities = seen.majorities;
+    lab.out.began.retain(|id, _| !seen.absences.contains(id));
     lab.out.ended_at = lab.now;
     lab.out.still_broken = lab.active;
     lab.out
