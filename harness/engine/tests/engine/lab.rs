@@ -89,6 +89,8 @@ pub(crate) struct Outcome {
     pub(crate) stretch: Option<Stretch>,
     pub(crate) findings: Vec<Finding>,
     pub(crate) majorities: Option<MajorityRecord>,
+    /// The injections that only served to leave a bare majority.
+    pub(crate) absences: BTreeSet<u64>,
     /// When each injection of the plan or a trigger was verified, and when each heal was.
     pub(crate) began: BTreeMap<u64, Nanos>,
     pub(crate) ended: BTreeMap<u64, Nanos>,
@@ -199,6 +201,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Outcome {
     let seen = monitor.end_record(lab.now).observations;
     lab.out.majorities = seen.majorities;
     lab.out.began.retain(|id, _| !seen.absences.contains(id));
+    lab.out.absences = seen.absences;
     lab.out.ended_at = lab.now;
     lab.out.still_broken = lab.active;
     lab.out
@@ -238,6 +241,7 @@ impl<'a> Lab<'a> {
                 stretch: None,
                 findings: Vec::new(),
                 majorities: None,
+                absences: BTreeSet::new(),
                 began: BTreeMap::new(),
                 ended: BTreeMap::new(),
                 steps: 0,

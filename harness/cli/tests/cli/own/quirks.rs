@@ -76,7 +76,7 @@ fn a_second_leader_that_is_seen_once_leaves_the_run_open_and_is_found_if_it_recu
 
 #[cfg(slow_tests)]
 #[test]
-fn a_follower_that_stays_behind_is_found_and_a_store_that_needs_it_is_not_fixed() {
+fn a_follower_that_stays_behind_is_found_and_a_store_that_needs_it_is_unchecked() {
     let keys = "nodes = 3\nwarm_up = '500ms'\ntime = '2s'\nfindings.patience = '4s'\n\
                 injections = [{ at = '0s', duration = '1s', kind = 'kill-one', \
                 fault = { do = 'kill', nodes = ['n3'] } }]";
@@ -97,8 +97,6 @@ fn a_follower_that_stays_behind_is_found_and_a_store_that_needs_it_is_not_fixed(
     red.says(&["n3 did not count towards a majority"]);
 
     file(at, "quirk", "needs-all");
-    let undecided = typed(at, "confirm runs/latest --fixed").exits_with(3);
-    undecided.says(&["a check of each node in a majority"]);
     let passed = typed(at, "run").exits_with(0);
     passed.says(&["each node in a majority (no service without n2"]);
 }

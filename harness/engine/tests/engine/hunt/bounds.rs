@@ -146,6 +146,7 @@ fn carried_out(outcome: &Outcome) -> Vec<Occurrence> {
         if let Command::Inject {
             injection, kind, ..
         } = command
+            && !outcome.absences.contains(injection)
         {
             let began = outcome.began[injection];
             let ended = outcome.ended.get(injection).unwrap_or(&began);
