@@ -28,6 +28,11 @@ pub(crate) fn builder(connect_timeout: Duration) -> reqwest::ClientBuilder {
         reason = "tests need no post-quantum keys, and aws-lc is far larger"
     )]
     let _ = rustls::crypto::ring::default_provider().install_default();
+    // Each hash map of a thread changes the keys of the next one, and with them the choices of
+    // tokio's `select!`. rustls makes one map for every client, so a build without it takes the
+    // same keys here. Otherwise the two would give a plan of the virtual lab different digests.
+    #[cfg(not(feature = "https"))]
+    let _ = std::hash::RandomState::new();
     reqwest::Client::builder()
         .redirect(reqwest::redirect::Policy::none())
         .retry(reqwest::retry::never())
