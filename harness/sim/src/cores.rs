@@ -106,6 +106,8 @@ pub(super) trait Cores {
     fn take_breach(&self) -> Option<Breach>;
     /// What the audit could not look at.
     fn unchecked(&self) -> Vec<Unchecked>;
+    /// The rare states in which the audit has never seen the cluster.
+    fn unreached(&self) -> Vec<&'static str>;
     /// A node's role and progress; `None` while it is down.
     fn view(&self, place: usize) -> Option<View>;
     /// The index of the last entry on a node's disk, if the protocol shows its log.

@@ -35,6 +35,9 @@ pub struct SimRun {
     pub served: Served,
     /// The distinct lines that the nodes would have logged as real servers.
     pub log: BTreeSet<String>,
+    /// The rare states in which the audit has never seen the cluster.
+    #[doc(hidden)]
+    pub unreached: Vec<&'static str>,
     /// What the simulator observed at the end of the run.
     pub ending: EndRecord,
     /// Why the simulator ended the run early, if it did.

@@ -597,6 +597,7 @@ impl<'a> World<'a> {
             strikes: self.conductor.strike_log(),
             served: self.availability,
             log: self.node_log_lines,
+            unreached: self.cores.unreached(),
             ending: self.conductor.monitor().end_record(self.now),
             broke_off: self.abort_reason,
             faults_began: self.faults_began,

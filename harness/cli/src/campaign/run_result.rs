@@ -97,6 +97,9 @@ pub(crate) struct RunResult {
     /// The checks that a run in memory could not make, if it has passed.
     #[serde(skip)]
     pub(crate) unchecked: Option<BTreeSet<Unchecked>>,
+    /// The rare states that a run in memory was never in, if it has passed.
+    #[serde(skip)]
+    pub(crate) unreached: Option<BTreeSet<String>>,
     #[serde(skip)]
     pub(crate) drawn: Option<Drawn>,
     /// For a hunt's red regression, the kind of drawn run that comes nearest to it.
@@ -144,6 +147,7 @@ impl RunResult {
             harm: None,
             panics: Vec::new(),
             unchecked: None,
+            unreached: None,
 
             // There are no measurements, logs or reports.
             summary: RunSummary::default(),
@@ -243,6 +247,8 @@ impl RunResult {
             failovers: self.summary.leader_changes,
             rare_events: self.strikes.rare.clone(),
             unchecked: self.unchecked.clone(),
+            unreached: self.unreached.clone(),
+            most_updates: self.summary.updates(),
             ..Activity::default()
         };
         self.count_faults_and_workload(&mut activity);
@@ -322,9 +328,11 @@ impl RunResult {
     /// Checks a simulated run for violations, and stores the verdict.
     fn judge_simulation(&mut self, plan: &RunSpec, run: SimRun, limits: &Limits) {
         let skipped_checks = run.ending.observations.unchecked.clone();
+        let unreached = run.unreached.iter().map(ToString::to_string).collect();
         let verdict = simulation::judge(plan, run, limits);
         if verdict.outcome == RunOutcome::Pass {
             self.unchecked = Some(skipped_checks);
+            self.unreached = Some(unreached);
         }
         self.violations = verdict.violations;
         self.signatures = verdict.signatures;

@@ -387,10 +387,14 @@ fn announce_pass(setup: &HuntSetup<'_>, results: &Results) {
     let seed = results.first_seed();
     let mut line = format!("testimony: {name} passed {runs} from seed {seed}");
 
-    if let Some(unchecked) = results.activity().unchecked
+    let activity = results.activity();
+    if let Some(unchecked) = activity.unchecked
         && let Some(words) = not_checked(&unchecked)
     {
         line += &format!("; not checked: {words}");
+    }
+    if let Some(unreached) = activity.unreached.filter(|states| !states.is_empty()) {
+        line += &format!("; never saw {}", Vec::from_iter(unreached).join(", "));
     }
     console::tell_past_capture(&line);
 }

@@ -208,6 +208,14 @@ impl RunSummary {
             .sum()
     }
 
+    /// Updates that were answered. It leaves out those of the user's own model.
+    #[doc(hidden)]
+    pub fn updates(&self) -> u64 {
+        let rows = self.operations.iter();
+        let updates = rows.filter(|(row, _)| commits::is_of_updates(row));
+        updates.map(|(_, counts)| counts.completed).sum()
+    }
+
     /// Operations that certainly did not happen.
     pub fn failed(&self) -> u64 {
         self.operations.values().map(|counts| counts.failed).sum()

@@ -81,6 +81,10 @@ impl<R: Replica> Auditor<R> {
         self.breach.take()
     }
 
+    pub(super) fn unreached(&self) -> Vec<&'static str> {
+        self.audit.iter().flat_map(Audit::unreached).collect()
+    }
+
     pub(super) fn unchecked(&self) -> Vec<Unchecked> {
         if self.is_turned_off || !R::Audit::LOOKS {
             return vec![Unchecked::Invariants];

@@ -354,6 +354,10 @@ impl<R: Replica> Cores for TypedCores<R> {
         self.inside.borrow().auditor.unchecked()
     }
 
+    fn unreached(&self) -> Vec<&'static str> {
+        self.inside.borrow().auditor.unreached()
+    }
+
     fn log_end(&self, place: usize) -> Option<u64> {
         R::Audit::log_end(&self.inside.borrow().members[place].disk)
     }

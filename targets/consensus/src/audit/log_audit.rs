@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::commits::Commits;
 use super::elections::Elections;
 use super::promises::{OutgoingMessage, Promises};
+use super::rare_states::RareStates;
 use super::reads::Reads;
 use super::saves::Saves;
 use super::shown::{InspectableReplica, Promise, ShowsLog};
@@ -23,6 +24,7 @@ pub struct LogAudit {
     elections: Elections,
     commits: Commits,
     reads: Reads,
+    rare_states: RareStates,
     saves: BTreeMap<NodeId, Saves>,
 }
 
@@ -47,6 +49,7 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
     ) -> Result<(), Breach> {
         match *event {
             AuditEvent::Started { setup, guarantees } => {
+                self.rare_states.note_start(member, self.elections.latest());
                 self.check_start(setup, guarantees, member)?;
             }
             AuditEvent::Arrived { ticket } => {
@@ -54,9 +57,10 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
             }
             AuditEvent::Input(input) => self.note_input(member, input),
             AuditEvent::ChangeMembers(_) => self.elections.note_change_request(member),
-            AuditEvent::Stepped(outputs) => self.check_step(member, outputs)?,
+            AuditEvent::Stepped(outputs) => self.check_step(member, outputs, cluster)?,
             AuditEvent::Saved => {
                 self.elections.note_save(member);
+                self.rare_states.note_save(member);
                 self.check_disk(member, cluster)?;
             }
 
@@ -87,6 +91,10 @@ impl<R: Replica + ShowsLog<R::Disk, R::Message>> Audit<R> for LogAudit {
         let mut rules = Rule::ALL.to_vec();
         rules.retain(|rule| !self.verdicts.guarantees.keeps(*rule) || !self.has_seen(*rule));
         rules
+    }
+
+    fn unreached(&self) -> Vec<&'static str> {
+        self.rare_states.unreached(R::FAMILY)
     }
 }
 
@@ -146,6 +154,7 @@ impl LogAudit {
         &mut self,
         member: &Member<R>,
         outputs: &[Output<R>],
+        cluster: &[Member<R>],
     ) -> Result<(), Breach> {
         let Some(node) = &member.node else {
             return Ok(());
@@ -154,6 +163,9 @@ impl LogAudit {
         self.saves.entry(member.id).or_default().stepped(outputs);
 
         if view.role == Role::Leader && self.elections.leader_of(view.term) != Some(member.id) {
+            let previous = self.elections.latest().map(|(_, leader)| leader);
+            self.rare_states
+                .note_election(member, cluster, previous, self.commits.highest_index);
             self.elections
                 .check_leader(member.id, node, view.term, &self.verdicts)?;
             self.commits.check_leader(member, &self.verdicts)?;

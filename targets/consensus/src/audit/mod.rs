@@ -7,6 +7,7 @@ mod commits;
 mod elections;
 mod log_audit;
 mod promises;
+mod rare_states;
 mod reads;
 mod saves;
 mod shown;

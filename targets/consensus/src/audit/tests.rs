@@ -557,3 +557,47 @@ fn a_commit_is_unsafe_exactly_if_some_election_loses_it() {
     }
     assert_eq!(outcomes.len(), 2);
 }
+
+#[test]
+fn a_rare_state_counts_as_reached_once_the_cluster_was_in_it() {
+    let mut script = Script::new(3);
+    let unreached = |script: &Script| Audit::<Puppet>::unreached(&script.audit);
+    let mut left = unreached(&script);
+    let mut reaches = |script: &Script, states: &[&str]| {
+        for state in states {
+            assert!(left.contains(state), "{state}");
+        }
+        left.retain(|state| !states.contains(state));
+        assert_eq!(unreached(script), left);
+    };
+
+    script.save(1, terms(1, Some(1), &[])).unwrap();
+    script.lead(1).unwrap();
+    script.save(2, terms(1, Some(1), &[1, 1])).unwrap();
+    reaches(&script, &[]);
+
+    script.save(3, terms(2, Some(3), &[1])).unwrap();
+    script.restart(3, terms(2, Some(3), &[1])).unwrap();
+    reaches(&script, &["a restart during an election"]);
+
+    script.node(3).view.term = 2;
+    script.lead(3).unwrap();
+    let at_election = [
+        "two leaders at once",
+        "a new leader with uncommitted entries",
+        "a new leader whose log is not the longest",
+    ];
+    reaches(&script, &at_election);
+
+    script.save(1, terms(2, None, &[1, 1])).unwrap();
+    script.node(3).view.term = 3;
+    script.lead(3).unwrap();
+    let at_reelection = [
+        "a leader that succeeds itself",
+        "a new leader without an entry that a majority has",
+    ];
+    reaches(&script, &at_reelection);
+
+    script.save(2, terms(3, None, &[1, 3])).unwrap();
+    reaches(&script, &["an overwritten entry"]);
+}

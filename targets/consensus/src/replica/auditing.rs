@@ -63,6 +63,12 @@ pub trait Audit<R: Replica>: Default {
     fn unchecked(&self) -> Vec<Rule> {
         Vec::new()
     }
+
+    /// The rare states that the audit looks for, and that the cluster was never in.
+    #[doc(hidden)]
+    fn unreached(&self) -> Vec<&'static str> {
+        Vec::new()
+    }
 }
 
 /// What has happened to one member of a cluster.
@@ -189,5 +195,9 @@ impl<R: Replica, A: Audit<R>, B: Audit<R>> Audit<R> for (A, B) {
 
     fn unchecked(&self) -> Vec<Rule> {
         [self.0.unchecked(), self.1.unchecked()].concat()
+    }
+
+    fn unreached(&self) -> Vec<&'static str> {
+        [self.0.unreached(), self.1.unreached()].concat()
     }
 }

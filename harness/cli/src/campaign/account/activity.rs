@@ -14,6 +14,8 @@ use super::counts::{Counts, add_all};
 #[serde(default)]
 pub(crate) struct Activity {
     pub(crate) operations: u64,
+    /// The most updates that one run has completed.
+    pub(crate) most_updates: u64,
     /// How many faults of each kind took effect, including those that a node's event triggered.
     pub(crate) faults: Counts,
     /// How many runs had each workload.
@@ -40,6 +42,9 @@ pub(crate) struct Activity {
     /// The checks that no simulated run which passed could make. `None` until one has passed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) unchecked: Option<BTreeSet<Unchecked>>,
+    /// The rare states that no simulated run which passed was in. `None` until one has passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) unreached: Option<BTreeSet<String>>,
     /// What the runs that passed have checked.
     #[serde(skip_serializing_if = "RunProperties::is_empty")]
     pub(crate) properties: RunProperties,
@@ -55,15 +60,21 @@ impl Activity {
         self.add_totals(other);
         self.add_counts_by_name(other);
         self.backlog = self.backlog.max(other.backlog);
+        self.most_updates = self.most_updates.max(other.most_updates);
         self.properties.add(&other.properties);
 
-        // Fixed settings and missing checks have to hold for all runs, so they are intersected.
+        // Fixed settings, missing checks and unreached states have to hold for all runs, so they
+        // are intersected.
         if let Some(theirs) = &other.fixed_settings {
             let fixed = self.fixed_settings.get_or_insert_with(|| theirs.clone());
             fixed.retain(|name, value| theirs.get(name) == Some(value));
         }
         if let Some(theirs) = &other.unchecked {
             self.merge_missing_checks(theirs);
+        }
+        if let Some(theirs) = &other.unreached {
+            let ours = self.unreached.get_or_insert_with(|| theirs.clone());
+            ours.retain(|state| theirs.contains(state));
         }
     }
 

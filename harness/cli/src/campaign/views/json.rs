@@ -148,6 +148,10 @@ struct HuntJson<'a> {
     served_percent: Option<u64>,
     /// The most updates that a lagging node missed.
     backlog: u64,
+    /// The most updates that one run completed.
+    most_updates: u64,
+    /// The rare states of an audited protocol that no run which passed was in.
+    never_reached: Vec<&'a str>,
     /// The kinds of faults that the hunt gave up, because they took no effect.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     dropped: &'a BTreeSet<String>,
@@ -437,9 +441,16 @@ impl<'a> HuntJson<'a> {
             served_percent: totals.served_percent(),
             // The most updates that a lagging node missed.
             backlog: totals.backlog,
+            most_updates: totals.most_updates,
 
             // What no run exercised.
             never_injected: coverage.never_injected(),
+            never_reached: totals
+                .unreached
+                .iter()
+                .flatten()
+                .map(String::as_str)
+                .collect(),
             never_run: coverage.never_run(),
             never_paired: coverage.never_paired(),
             never_varied: coverage.never_varied(),

@@ -336,6 +336,12 @@ impl Review<'_> {
             None => activity.properties.switched_off_in_words(),
         };
         rows.extend(unchecked.map(|words| row("unchecked", words)));
+        let mut unreached = Vec::from_iter(activity.unreached.iter().flatten().cloned());
+        if activity.most_updates > 0 {
+            let updates = counted(activity.most_updates, "update");
+            unreached.insert(0, format!("more than {updates} in one run"));
+        }
+        rows.extend(list_row("never saw", unreached, "; "));
         if let Some(reach) = &self.reach {
             rows.extend(never_rows(reach, self.caller()));
             rows.extend(reach.unexplored().map(|words| row("unexplored", words)));

@@ -4,6 +4,7 @@
 use testimony_core::{Function, Micro, Value};
 
 use super::{RunSummary, Shortcoming};
+use crate::workload::is_update;
 
 const READ_ONLY: &str = "read-only txn";
 const SINGLE_READ: &str = "single read";
@@ -30,6 +31,12 @@ pub(super) fn row<'a>(f: &'a Function, value: Option<&Value>) -> &'a str {
         (_, true) => READ_ONLY,
         (_, false) => f.name(),
     }
+}
+
+/// Whether the calls that a row of the summary counts are meant to change something.
+pub(super) fn is_of_updates(row: &str) -> bool {
+    let f = Function::from_name(row);
+    is_update(&f) || matches!(f, Function::Txn | Function::Transfer) || row == SINGLE_UPDATE
 }
 
 /// Checks that enough transactions committed for the run to mean anything, and returns the first
