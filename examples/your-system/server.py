@@ -59,8 +59,17 @@ class Store:
             self.values[key] = value
 
     def save(self, key, value):
-        self.file.write(json.dumps([key, value]).encode() + b"\n")
+        self.append(json.dumps([key, value]).encode() + b"\n")
         self.apply(key, value)
+
+    def append(self, line):
+        try:
+            is_whole = self.file.write(line) == len(line)
+        except OSError:
+            is_whole = False
+        if not is_whole:
+            # A further line would stand behind a torn one. The next start cuts that off.
+            os._exit(1)
 
     def perform(self, method, key, body):
         """Answers a request: a status and a body."""

@@ -120,6 +120,15 @@ pub fn decide(id: u64, error: Option<i32>) -> io::Result<()> {
     ask(&Request::Decide { id, error }).map(drop)
 }
 
+/// Lets an intercepted write pass on only so many bytes of its first buffer that is not empty.
+///
+/// # Errors
+/// Outside the box.
+#[doc(hidden)]
+pub fn cut_short(id: u64, bytes: usize) -> io::Result<()> {
+    ask(&Request::CutShort { id, bytes }).map(drop)
+}
+
 /// Sets the size of a folder that the order keeps [in memory](crate::Order::in_memory), and whether
 /// it can be written.
 ///

@@ -22,6 +22,7 @@ mod planned;
 mod resolve;
 mod selector;
 mod table;
+mod writes;
 
 pub use declared::DeclaredFaults;
 pub use kind::UnknownFaultKind;
@@ -30,6 +31,7 @@ pub(crate) use resolve::Unresolved;
 pub use selector::Selector;
 pub use table::FaultKind;
 pub(crate) use table::Lane;
+pub use writes::{FailingWrites, WriteError};
 
 /// One thing to break, its nodes still named by their role. The conductor resolves it to an
 /// [`Action`](crate::Action) when the injection starts. Later releases may add faults.
@@ -217,6 +219,15 @@ pub enum Fault {
         /// The nodes whose disk call fails.
         nodes: Vec<Selector>,
     },
+    /// Lets writes below the data folder fail; the heal ends that, and restarts the nodes that
+    /// exited.
+    FailWrites {
+        /// The nodes whose writes fail.
+        nodes: Vec<Selector>,
+        /// Which writes fail, and how.
+        #[serde(flatten)]
+        writes: FailingWrites,
+    },
 }
 
 /// The event of an election that an ambush waits for.
@@ -268,6 +279,7 @@ macro_rules! fields {
             | Fault::SlowDisk { nodes, .. }
             | Fault::FailDisk { nodes }
             | Fault::FailCall { nodes }
+            | Fault::FailWrites { nodes, .. }
             | Fault::Wipe { nodes }
             | Fault::PowerLoss { nodes, .. }
             | Fault::Lie { nodes }
@@ -396,6 +408,7 @@ impl Fault {
             },
             Fault::SlowDisk { delay, .. } => Action::SlowDisk { nodes, delay },
             Fault::FailCall { .. } => Action::FailCall { nodes },
+            Fault::FailWrites { writes, .. } => Action::FailWrites { nodes, writes },
             Fault::FailDisk { .. } => Action::FailDisk { nodes },
             Fault::Wipe { .. } => Action::Wipe { nodes },
             Fault::Damage { how, .. } => Action::Damage { node, how },

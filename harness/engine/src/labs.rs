@@ -6,7 +6,7 @@ use std::fmt;
 
 use Capability::{
     Admin, Clocks, Commands, CorruptMessages, Cpu, DataFiles, Disks, Elections, Internals, Links,
-    LoseMessages, Mounts, Power, Processes, Programs, Services,
+    LoseMessages, Mounts, Power, Processes, Programs, Services, Writes,
 };
 
 /// A way in which a lab can disturb a cluster. Each kind of fault needs one capability.
@@ -45,6 +45,8 @@ pub enum Capability {
     Commands,
     /// Cut a node off from a service of the scenario, and slow or pause that service.
     Services,
+    /// Fail a node's writes to its data folder.
+    Writes,
 }
 
 /// The origin of a lab's nodes.
@@ -131,7 +133,7 @@ labs! {
     Netns = "netns" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, CorruptMessages, Clocks, Disks, Mounts,
-            Cpu, Power, Elections, DataFiles, Commands, Services,
+            Cpu, Power, Elections, DataFiles, Commands, Services, Writes,
         ],
         has_addresses: true,
         offers_addresses: true,
@@ -153,7 +155,7 @@ labs! {
     Virtual = "virtual" {
         capabilities: &[
             Links, Processes, Admin, Programs, LoseMessages, Clocks, Disks, Mounts, Power,
-            Elections, DataFiles, Commands, Services,
+            Elections, DataFiles, Commands, Services, Writes,
         ],
         named_only: &[Elections, Disks, Mounts],
         offers_addresses: true,

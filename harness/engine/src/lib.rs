@@ -47,7 +47,9 @@ pub use cluster::status::{ClusterStatus, NodeStatus, Role, StatusSample};
 pub use conductor::Conductor;
 pub use conductor::signal::{Command, Phase, Signal};
 pub use fault::action::{Action, Targets};
-pub use fault::{Fault, FaultKind, Flaws, PlannedInjection, Selector, Turn};
+pub use fault::{
+    FailingWrites, Fault, FaultKind, Flaws, PlannedInjection, Selector, Turn, WriteError,
+};
 pub use labs::{Capability, LabKind, LabRow, NodeSource};
 pub use nemesis::NemesisParams;
 pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};

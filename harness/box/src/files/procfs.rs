@@ -38,12 +38,22 @@ pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Conten
         (Some(_), [name, ..]) if REAL.split(' ').any(|real| real == *name) => return Content::Real,
         (Some(owner), ["stat"]) => stat(machine, owner),
         (Some(owner), ["status"]) => status(machine, owner),
+        (Some(owner), ["fdinfo", descriptor]) => position_and_flags(owner, descriptor),
         (Some(_), ["statm"]) => Some("4096 1024 0 0 0 0 0\n".to_owned()),
         (Some(_), ["mounts"]) => machine_file_text(machine, call, "mounts"),
         (Some(_), _) => None,
         (None, _) => machine_file_text(machine, call, &parts.join("/")),
     };
     text.map_or(Content::Absent, Content::Text)
+}
+
+/// The lines of a descriptor's `fdinfo` that are the same in every repetition of a run.
+fn position_and_flags(owner: Tracee, descriptor: &str) -> Option<String> {
+    let info = owner.proc(&format!("fdinfo/{descriptor}"));
+    let kept = info
+        .split_inclusive('\n')
+        .filter(|line| line.starts_with("pos:") || line.starts_with("flags:"));
+    Some(String::from_iter(kept)).filter(|text| !text.is_empty())
 }
 
 /// The text of a file in `/proc` that describes the whole machine, if the box has that file.

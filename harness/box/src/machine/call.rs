@@ -39,6 +39,8 @@ pub(crate) enum Decision {
     Awaited(u64),
     Proceed,
     Fail(Errno),
+    /// The write passes on only so many bytes of its first buffer.
+    CutShort(usize),
 }
 
 impl Call {

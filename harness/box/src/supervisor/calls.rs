@@ -9,7 +9,7 @@ use rustix::io::Errno;
 use super::Supervisor;
 use crate::files;
 use crate::kernel::names;
-use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::call::{Answer, Call, Decision, Reply};
 use crate::machine::descriptor::Descriptor;
 use crate::processes::{children, duplicates, inquiries, kills, random_device};
 use crate::terms::{MARK_TIME_ZERO_CALL, REQUEST_CALL};
@@ -274,6 +274,9 @@ impl Supervisor {
         }
 
         match call.number {
+            _ if let Decision::CutShort(bytes) = call.decision => {
+                streams::write_part(machine, call, bytes)
+            }
             SYS_ftruncate => Ok(Reply::Kernel),
             SYS_fallocate => files::fallocate(machine, call, &descriptor),
             SYS_sendfile => streams::sendfile(machine, call, descriptor),

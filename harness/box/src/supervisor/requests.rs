@@ -7,7 +7,7 @@ use rustix::io::Errno;
 use super::Supervisor;
 use crate::kernel::size;
 use crate::kernel::tracee::Tracee;
-use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::call::{Answer, Call, Decision, Reply};
 use crate::machine::thread::Interceptor;
 use crate::processes::inquiries::skew_wall_clock;
 use crate::sandbox::mounts;
@@ -62,7 +62,15 @@ impl Supervisor {
                 let interceptor = Rc::new(Interceptor { socket, calls });
                 machine.process(call.process)?.interceptor = Some(interceptor);
             }
-            Request::Decide { id, error } => interceptions::decide(machine, id, error),
+            Request::Decide { id, error } => {
+                let error = error.filter(|number| (1..=libc::EHWPOISON).contains(number));
+                let error = error.map(Errno::from_raw_os_error);
+                let decision = error.map_or(Decision::Proceed, Decision::Fail);
+                interceptions::decide(machine, id, decision);
+            }
+            Request::CutShort { id, bytes } => {
+                interceptions::decide(machine, id, Decision::CutShort(bytes));
+            }
 
             // Simulate a full or read-only disk.
             Request::Remount {

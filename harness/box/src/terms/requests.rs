@@ -84,7 +84,8 @@ pub enum Traffic {
     },
 }
 
-/// Selects the system calls that must wait until another program lets them proceed or fail.
+/// Selects the system calls that must wait until another program lets them proceed or fail. A write
+/// waits only if it goes to a regular file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Interception {
     /// The system call's number.
@@ -131,6 +132,10 @@ pub(crate) enum Request {
     Decide {
         id: u64,
         error: Option<i32>,
+    },
+    CutShort {
+        id: u64,
+        bytes: usize,
     },
     Remount {
         folder: PathBuf,

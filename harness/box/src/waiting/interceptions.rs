@@ -2,6 +2,7 @@
 //!
 //! This module replaces seccomp's user notifications, with which a call would block in the kernel.
 
+use rustix::fs::FileType;
 use rustix::io::{Errno, Result};
 use rustix::net::{SendFlags, send};
 
@@ -15,7 +16,7 @@ pub(crate) fn hold(machine: &mut Machine, call: &mut Call) -> Result<Option<Repl
     match call.decision {
         Decision::NotAsked => ask(machine, call),
         Decision::Awaited(id) => Ok(Some(Reply::Wait(Wait::on(Cause::Decision(id))))),
-        Decision::Proceed => Ok(None),
+        Decision::Proceed | Decision::CutShort(_) => Ok(None),
         Decision::Fail(error) => Err(error),
     }
 }
@@ -27,6 +28,9 @@ fn ask(machine: &mut Machine, call: &mut Call) -> Result<Option<Reply>> {
     else {
         return Ok(None);
     };
+    if writes_to_no_file(machine, call)? {
+        return Ok(None);
+    }
     let intercepted = Intercepted {
         id: machine.journal.calls << u32::BITS | u64::from(call.thread.0.cast_unsigned()),
         thread: call.thread.0.cast_unsigned(),
@@ -54,17 +58,25 @@ fn applies_to(interception: &Interception, call: &Call) -> bool {
     interception.number == call.number && interception.only_with.is_none_or(has_bits)
 }
 
-/// Lets the call with this id go on or fail, unless its thread has ended.
-pub(crate) fn decide(machine: &mut Machine, id: u64, error: Option<i32>) {
+/// Whether the call writes to a socket, a pipe or a device. Most writes do, and asking about each
+/// would multiply the calls of a run.
+fn writes_to_no_file(machine: &mut Machine, call: &Call) -> Result<bool> {
+    use libc::{SYS_pwritev2, SYS_sendfile, SYS_write, SYS_writev};
+    if ![SYS_write, SYS_writev, SYS_pwritev2, SYS_sendfile].contains(&call.number) {
+        return Ok(false);
+    }
+    Ok(machine.descriptor(call, call.int(0))?.kind() != FileType::RegularFile)
+}
+
+/// Decides on the call with this id, unless its thread has ended.
+pub(crate) fn decide(machine: &mut Machine, id: u64, decision: Decision) {
     let calls = machine
         .threads
         .values_mut()
         .filter_map(|thread| thread.call.as_mut());
     for call in calls.filter(|call| call.decision == Decision::Awaited(id)) {
-        let is_error_number = |number: &i32| (1..=libc::EHWPOISON).contains(number);
-        let error = error.filter(is_error_number).map(Errno::from_raw_os_error);
+        call.decision = decision;
         // The wait for the decision must not count as a wait of the call itself.
-        call.decision = error.map_or(Decision::Proceed, Decision::Fail);
         call.has_waited = false;
     }
     machine.wake_all(|_, cause| matches!(cause, Cause::Decision(awaited) if *awaited == id));

@@ -112,6 +112,22 @@ pub(crate) fn write(machine: &mut Machine, call: &mut Call, to: Rc<Descriptor>) 
     }
 }
 
+/// Has the kernel write only the first `bytes` of a call's first buffer that is not empty.
+pub(crate) fn write_part(machine: &mut Machine, call: &mut Call, bytes: usize) -> Answer {
+    let first = buffers(call)?.into_iter().find(|buffer| buffer.length > 0);
+    let Buffer { address, length } = first.ok_or(Errno::INVAL)?;
+    let [file, _, _, offset, ..] = call.args;
+    // To `pwritev2`, the offset -1 means the descriptor's position.
+    let is_at_position = matches!(call.number, SYS_write | libc::SYS_writev) || offset == u64::MAX;
+    let number = if is_at_position {
+        SYS_write
+    } else {
+        SYS_pwrite64
+    };
+    let args = [file, address, length.min(bytes) as u64, offset];
+    machine.execute_as(call, number, &args).map(Reply::Value)
+}
+
 /// Reads the data of a write from the caller. The first try also adds it to the run's digest.
 pub(crate) fn outgoing(machine: &mut Machine, call: &Call) -> Result<Outgoing> {
     let buffers = buffers(call)?;

@@ -119,7 +119,7 @@ mod slow {
     }
 
     /// The faults and their nodes, one after the other.
-    const FAULTS: [(&str, &str); 10] = [
+    const FAULTS: [(&str, &str); 11] = [
         (
             "slow-links",
             r#"do = "slow", nodes = ["n1"], delay = "30ms", jitter = "10ms""#,
@@ -145,6 +145,7 @@ mod slow {
             r#"do = "slow-disk", nodes = ["leader"], delay = "20ms""#,
         ),
         ("disk-failure", r#"do = "fail-disk", nodes = ["leader"]"#),
+        ("write-failure", r#"do = "fail-writes", nodes = ["n3"]"#),
         ("full-disk", r#"do = "fill-disk", nodes = ["n1"]"#),
         ("read-only-disk", r#"do = "lock-disk", nodes = ["n2"]"#),
         ("starve", r#"do = "starve", nodes = ["n3"], percent = 10"#),

@@ -5,6 +5,7 @@ mod before_trigger;
 mod clients;
 mod clusters;
 mod damage;
+mod failing_writes;
 mod findings;
 mod keys;
 #[cfg(all(target_os = "linux", slow_tests))]

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::damage::Damage;
 use crate::cluster::node::{Link, NodeName};
-use crate::fault::{Flaws, Turn};
+use crate::fault::{FailingWrites, Flaws, Turn};
 use crate::units::span;
 
 /// One thing to do to the cluster, with nothing left to decide. Undone by the heal of its
@@ -193,6 +193,14 @@ pub enum Action {
         /// The nodes whose disk call fails.
         nodes: BTreeSet<NodeName>,
     },
+    /// Writes below the data folder fail. The heal ends that, and restarts the nodes that exited.
+    FailWrites {
+        /// The nodes whose writes fail.
+        nodes: BTreeSet<NodeName>,
+        /// Which writes fail, and how.
+        #[serde(flatten)]
+        writes: FailingWrites,
+    },
 }
 
 /// The links or the nodes that an action affects.
@@ -236,6 +244,7 @@ impl Action {
             | Action::SlowDisk { nodes, .. }
             | Action::FailDisk { nodes }
             | Action::FailCall { nodes }
+            | Action::FailWrites { nodes, .. }
             | Action::Ambush { nodes, .. }
             | Action::PowerLoss { nodes, .. }
             | Action::Wipe { nodes }
@@ -387,6 +396,7 @@ impl fmt::Display for Action {
             } => &format!("set clocks by {jump_ms:+} ms, running {drift_ppm:+} ppm, on"),
             Action::SlowDisk { delay, .. } => &format!("slow disks by {} on", span::format(*delay)),
             Action::FailCall { .. } => "fail one disk call of",
+            Action::FailWrites { writes, .. } => &format!("fail {writes} on"),
             Action::FailDisk { .. } => "fail the disks of",
             Action::Wipe { .. } => "kill and wipe",
             Action::PowerLoss { .. } => "cut the power of",

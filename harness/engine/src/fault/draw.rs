@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Fault, Flaws, Selector, Turn};
+use super::{FailingWrites, Fault, Flaws, Selector, Turn};
 use crate::chance::Chance;
 use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
@@ -281,6 +281,13 @@ impl FaultDraw<'_> {
         Fault::SlowDisk {
             nodes: self.some_nodes(),
             delay: Duration::from_millis(self.chance.between(5, 200)),
+        }
+    }
+
+    pub(super) fn write_failure(&mut self) -> Fault {
+        Fault::FailWrites {
+            nodes: vec![self.any_role()],
+            writes: FailingWrites::draw(self.chance),
         }
     }
 

@@ -33,7 +33,7 @@ impl FaultKind {
     /// Whether the fault takes effect only if the server does something, such as a sync. The lab
     /// waits long for that, and a server that has not done it once may never do it.
     pub fn depends_on_the_server(self) -> bool {
-        self.needs() == crate::labs::Capability::Disks
+        matches!(self.needs(), Capability::Disks | Capability::Writes)
     }
 
     /// The kinds of the first release. Programs draw their faults from this list, so it never
@@ -117,6 +117,11 @@ impl FaultKind {
     /// a hunt records its strikes under kinds that the user has not named.
     #[doc(hidden)]
     pub fn is_among(self, named: &[FaultKind]) -> bool {
+        // What a scenario says of a failing or a full disk holds for failing writes too.
+        let is_of_disk = named.contains(&Self::DiskFailure) || named.contains(&Self::FullDisk);
+        if self == FaultKind::WriteFailure && is_of_disk {
+            return true;
+        }
         named.contains(&self) || self.alike().iter().any(|kind| named.contains(kind))
     }
 

@@ -338,4 +338,10 @@ faults! {
         needs: Services, lane: Life, nodes_min: 1, weight: 2,
         group: Described, draw: One(|draw| Fault::Pause { nodes: vec![draw.any_service()] }),
     }
+    /// One node's writes to its data folder fail or are cut short, once or for a while; if the node
+    /// exits, it is restarted later.
+    WriteFailure = "write-failure" {
+        needs: Writes, lane: Life, nodes_min: 1, weight: 3,
+        group: Named, draw: One(|draw| draw.write_failure()),
+    }
 }

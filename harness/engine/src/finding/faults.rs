@@ -22,6 +22,8 @@ pub(super) struct Faults {
     pub(super) damaged: BTreeSet<NodeName>,
     /// When the disk of each node last began to refuse saves.
     pub(super) disks_broken_at: BTreeMap<NodeName, Nanos>,
+    /// The nodes that have written and answered again since then. The disk explains no later crash.
+    pub(super) past_broken_disk: BTreeSet<NodeName>,
     /// The injections that are never healed, so that their nodes stay down.
     pub(super) lasting: BTreeSet<u64>,
     /// When a fault last began or ended.
@@ -69,6 +71,7 @@ impl Faults {
         if breaks_disk(action) {
             for node in action.lives() {
                 self.disks_broken_at.insert(node.clone(), now);
+                self.past_broken_disk.remove(node);
             }
         }
         if let Some((_, fault, node)) = self.declared.of(action)
@@ -239,10 +242,13 @@ impl Faults {
         Some(lines.iter().any(|line| line.contains(text)))
     }
 
-    /// Whether the node's disk has refused to save at some time from `since` on.
+    /// Whether the node's disk has refused to save at some time from `since` on, and the node may
+    /// still react to that.
     pub(super) fn has_failed_disk(&self, node: &NodeName, since: Nanos) -> bool {
-        self.since(since)
-            .any(|action| breaks_disk(action) && action.lives().contains(node))
+        let has_failed = self
+            .since(since)
+            .any(|action| breaks_disk(action) && action.lives().contains(node));
+        has_failed && !self.past_broken_disk.contains(node)
     }
 
     /// Whether no fault is in effect that keeps a node from serving. A wrong clock or a slow disk
@@ -318,6 +324,7 @@ fn breaks_disk(action: &Action) -> bool {
         action,
         Action::FailDisk { .. }
             | Action::FailCall { .. }
+            | Action::FailWrites { .. }
             | Action::FillDisk { .. }
             | Action::LockDisk { .. }
     )

@@ -110,7 +110,8 @@ impl TargetInfo {
         }
     }
 
-    /// The lab that `draft` names, or else the first one that can inject its power losses.
+    /// The lab that `draft` names, or else the first one that can inject its power losses and
+    /// failing writes.
     pub fn lab_for<'a>(&'a self, draft: &'a Draft) -> Option<&'a str> {
         let bug = draft.bug.as_deref().and_then(|name| self.bug(name));
         let nemesis = draft
@@ -125,8 +126,9 @@ impl TargetInfo {
             .iter()
             .flatten()
             .map(|injection| &injection.kind);
-        let loss = named.chain(listed).find(|kind| kind.is_of_power());
-        let able = loss.and_then(|kind| self.labs.iter().find(|lab| kind.is_possible_in(lab)));
+        let mut kinds = named.chain(listed);
+        let special = kinds.find(|kind| kind.is_of_power() || **kind == FaultKind::WriteFailure);
+        let able = special.and_then(|kind| self.labs.iter().find(|lab| kind.is_possible_in(lab)));
         let lab = draft.lab.as_ref().or(able).or(self.labs.first());
         lab.map(String::as_str)
     }

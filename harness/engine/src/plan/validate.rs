@@ -92,6 +92,11 @@ impl RunSpec {
             let problem = "is a power loss only in part: name one in both `kind` and `fault`";
             return Err(invalid_injection(injection, problem));
         }
+        let fails_writes = matches!(injection.fault, Fault::FailWrites { .. });
+        if fails_writes != (injection.kind == FaultKind::WriteFailure) {
+            let problem = "needs both the kind `write-failure` and the fault `fail-writes`";
+            return Err(invalid_injection(injection, problem));
+        }
         check_fault(&injection.fault).map_err(|problem| invalid_injection(injection, problem))?;
         self.check_selectors(injection)
     }
@@ -272,6 +277,9 @@ fn check_fault_parameters(fault: &Fault) -> Result<(), &'static str> {
             written_back: 101..,
             ..
         } => Err("gives a percentage above 100"),
+        Fault::FailWrites { writes, .. } if writes.times == Some(0) => {
+            Err("fails no write: `times` is at least 1")
+        }
         Fault::Skew { drift_ppm, .. } if *drift_ppm <= -1_000_000 => {
             Err("stops the clock: the drift must be above -1000000 ppm")
         }

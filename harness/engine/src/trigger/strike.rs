@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::chance::Chance;
 use crate::cluster::node::NodeName;
-use crate::fault::{Fault, FaultKind, Flaws, Selector};
+use crate::fault::{FailingWrites, Fault, FaultKind, Flaws, Selector};
 
 /// The fault that a trigger injects at the node of its event. Later releases may add strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +52,8 @@ pub enum Strike {
     FailCall,
     /// Cuts the node off from one of the scenario's services.
     CutService,
+    /// Fails the node's next writes to its data folder, or cuts one short.
+    FailWrites,
 }
 
 struct StrikeRow {
@@ -66,7 +68,7 @@ const fn row(strike: Strike, name: &'static str, kind: FaultKind) -> StrikeRow {
 }
 
 /// The rows, in the order of the variants of [`Strike`].
-const STRIKES: [StrikeRow; 20] = [
+const STRIKES: [StrikeRow; 21] = [
     row(Strike::Kill, "kill", FaultKind::KillOne),
     row(Strike::KillAll, "kill-all", FaultKind::KillAll),
     row(Strike::PowerLoss, "power-loss", FaultKind::PowerLossOne),
@@ -95,6 +97,7 @@ const STRIKES: [StrikeRow; 20] = [
     row(Strike::Duplicate, "duplicate", FaultKind::LossyLinks),
     row(Strike::FailCall, "fail-call", FaultKind::DiskFailure),
     row(Strike::CutService, "cut-service", FaultKind::CutService),
+    row(Strike::FailWrites, "fail-writes", FaultKind::WriteFailure),
 ];
 
 /// A delayed message arrives after up to so many times the duration of its strike.
@@ -149,6 +152,10 @@ impl Strike {
             Strike::PowerLoss => power_loss(victims),
             Strike::PowerLossAll => power_loss(select_all(nodes)),
             Strike::FailCall => Fault::FailCall { nodes: victims },
+            Strike::FailWrites => Fault::FailWrites {
+                nodes: victims,
+                writes: FailingWrites::draw(chance),
+            },
             Strike::Pause => Fault::Pause { nodes: victims },
 
             // Faults of the network.

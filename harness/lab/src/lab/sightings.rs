@@ -15,6 +15,8 @@ pub(crate) enum Sighting {
     },
     /// The node did not answer once its disk was healed, so the lab has killed it.
     SilentAfterDisk { node: NodeName },
+    /// The node has written and answered again after the heal of its failing writes.
+    WentOnAfterDisk { node: NodeName },
 }
 
 /// Clones share the list. It is no channel, since waking the run would change stored virtual runs.

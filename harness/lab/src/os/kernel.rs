@@ -67,6 +67,9 @@ pub(crate) enum Decision {
     Proceed,
     /// The call returns 0 without being carried out.
     Succeed,
+    /// The write returns this number of bytes, fewer than it was given. The lab has written them
+    /// already, or else the box does.
+    Wrote(usize),
     /// The call returns this error number.
     Fail(i32),
 }
@@ -174,9 +177,20 @@ pub(crate) fn listen_to_calls(filter: &[sock_filter]) -> io::Result<OwnedFd> {
     Ok(unsafe { OwnedFd::from_raw_fd(listener) })
 }
 
+/// Whether only a fatal signal interrupts a call that the supervisor has received.
+pub(crate) fn shields_stopped_calls() -> bool {
+    // The kernel checks the flags first, and then refuses this filter for its bad address.
+    let unreadable = libc::sock_fprog {
+        len: 1,
+        filter: std::ptr::dangling_mut(),
+    };
+    let flags = libc::SECCOMP_FILTER_FLAG_NEW_LISTENER | WAIT_KILLABLE;
+    set_filter(&unreadable, flags).is_err_and(|error| error.raw_os_error() != Some(libc::EINVAL))
+}
+
 fn set_filter(program: &libc::sock_fprog, flags: libc::c_ulong) -> io::Result<c_int> {
-    // SAFETY: the program points to as many instructions as it says, which outlive the call; the
-    // kernel copies them and refuses those that it does not understand.
+    // SAFETY: the kernel only copies the program's instructions during the call. It refuses an
+    // address that it cannot read, and instructions that it does not understand.
     let listener = unsafe {
         let mode = libc::c_long::from(libc::SECCOMP_SET_MODE_FILTER);
         libc::syscall(libc::SYS_seccomp, mode, flags, &raw const *program)
@@ -216,10 +230,13 @@ pub(crate) fn wake_in_turns(listener: impl AsFd) {
 pub(crate) fn decide(listener: impl AsFd, id: u64, decision: Decision) -> io::Result<()> {
     let mut answer = libc::seccomp_notif_resp {
         id,
-        val: 0,
+        val: match decision {
+            Decision::Wrote(bytes) => i64::try_from(bytes).map_err(io::Error::other)?,
+            _ => 0,
+        },
         error: match decision {
             Decision::Fail(number) => -number,
-            Decision::Proceed | Decision::Succeed => 0,
+            Decision::Proceed | Decision::Succeed | Decision::Wrote(_) => 0,
         },
         flags: if decision == Decision::Proceed {
             GO_ON

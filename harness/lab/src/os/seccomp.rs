@@ -1,5 +1,5 @@
-//! Installs the seccomp filter that stops a node's syncs, just before the node starts, and answers
-//! the calls that it stops. In the box, the supervisor takes the part of the kernel.
+//! Installs the seccomp filter that stops a node's disk calls, just before the node starts, and
+//! answers the calls that it stops. In the box, the supervisor takes the part of the kernel.
 
 use std::io::{self, IoSlice};
 use std::mem::MaybeUninit;
@@ -61,10 +61,10 @@ const SHADOWED: &[(libc::c_long, Rule)] = &[
     (libc::SYS_rename, Rule::Stop),
     #[cfg(target_arch = "x86_64")]
     (libc::SYS_link, Rule::Stop),
-    // Refuse io_uring and AIO: a sync through them would go unseen, and a power loss would discard
-    // synced data.
+    (libc::SYS_io_submit, Rule::Stop),
+    // Refuse io_uring: a sync through it would go unseen, and a power loss would discard synced
+    // data.
     (libc::SYS_io_uring_setup, Rule::Refuse("io_uring_setup")),
-    (libc::SYS_io_setup, Rule::Refuse("io_setup")),
 ];
 
 /// The calls of [`SHADOWED`] that rename a file.
@@ -75,11 +75,43 @@ const RENAMING: &[libc::c_long] = &[
     libc::SYS_rename,
 ];
 
-/// The byte with which a supervisor asks to intercept the calls of [`SHADOWED`] too, to simulate
-/// power losses.
-pub(crate) const WANTS_SHADOW: [u8; 1] = *b"s";
-/// A supervisor sends this to ask for the calls of [`RENAMING`] in addition to the syncs.
-pub(crate) const WANTS_RENAMES: [u8; 1] = *b"r";
+/// The calls that write to a file, or make it larger.
+const WRITING: &[libc::c_long] = &[
+    libc::SYS_write,
+    libc::SYS_pwrite64,
+    libc::SYS_writev,
+    libc::SYS_pwritev,
+    libc::SYS_pwritev2,
+    libc::SYS_sendfile,
+    libc::SYS_copy_file_range,
+    libc::SYS_splice,
+    libc::SYS_fallocate,
+    libc::SYS_ftruncate,
+    libc::SYS_io_submit,
+];
+
+/// The calls that a supervisor asks to intercept besides the syncs. It sends them as one byte.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct WantedCalls {
+    /// Those of [`SHADOWED`], to simulate power losses.
+    pub(crate) shadowed: bool,
+    pub(crate) renames: bool,
+    pub(crate) writes: bool,
+}
+
+impl WantedCalls {
+    pub(crate) fn to_byte(self) -> u8 {
+        u8::from(self.shadowed) | u8::from(self.renames) << 1 | u8::from(self.writes) << 2
+    }
+
+    fn from_byte(byte: u8) -> Self {
+        WantedCalls {
+            shadowed: byte & 1 != 0,
+            renames: byte & 2 != 0,
+            writes: byte & 4 != 0,
+        }
+    }
+}
 
 #[derive(Clone, Copy)]
 enum Rule {
@@ -122,8 +154,9 @@ pub fn announce_saves() -> io::Result<()> {
     rustix::thread::set_no_new_privs(true)?;
     let stdin = rustix::stdio::stdin();
     let mut request = [0];
-    // A supervisor that intercepts only syncs sends no request, so this read may fail.
+    // Without a request, only the syncs are intercepted.
     let _ = recv(stdin, &mut request, RecvFlags::DONTWAIT);
+    let request = WantedCalls::from_byte(request[0]);
     let listener = if inside::is_inside() {
         listen_in_the_box(request)?
     } else {
@@ -145,7 +178,7 @@ pub fn announce_saves() -> io::Result<()> {
 
 /// Has the box intercept the calls, and returns the socket on which they arrive. The box itself
 /// refuses io_uring and AIO.
-fn listen_in_the_box(request: [u8; 1]) -> io::Result<OwnedFd> {
+fn listen_in_the_box(request: WantedCalls) -> io::Result<OwnedFd> {
     let interceptions = rules(request).filter_map(|(number, rule)| {
         let only_with = match rule {
             Rule::Stop => None,
@@ -183,20 +216,21 @@ pub(crate) fn decide(listener: &OwnedFd, id: u64, decision: Decision) -> io::Res
     match decision {
         _ if !inside::is_inside() => kernel::decide(listener, id, decision),
         Decision::Fail(error) => inside::decide(id, Some(error)),
+        Decision::Wrote(bytes) => inside::cut_short(id, bytes),
         Decision::Proceed | Decision::Succeed => inside::decide(id, None),
     }
 }
 
 /// The system calls to filter, each with its rule: the syncs, and those that the supervisor's
-/// `request` adds.
-fn rules(request: [u8; 1]) -> impl Iterator<Item = (libc::c_long, Rule)> {
-    let shadowed = SHADOWED.iter().copied().filter(move |(call, _)| {
-        request == WANTS_SHADOW || (request == WANTS_RENAMES && RENAMING.contains(call))
-    });
-    SAVING
-        .map(|call| (call, Rule::Stop))
-        .into_iter()
-        .chain(shadowed)
+/// `request` adds. The first rule of a call applies.
+fn rules(request: WantedCalls) -> impl Iterator<Item = (libc::c_long, Rule)> {
+    let writing = if request.writes { WRITING } else { &[] };
+    let shadowed = SHADOWED
+        .iter()
+        .copied()
+        .filter(move |(call, _)| request.shadowed || (request.renames && RENAMING.contains(call)));
+    let stopped = SAVING.iter().chain(writing);
+    stopped.map(|call| (*call, Rule::Stop)).chain(shadowed)
 }
 
 fn explained(error: io::Error) -> io::Error {
@@ -212,6 +246,18 @@ fn explained(error: io::Error) -> io::Error {
 /// Whether a stopped call is one that a slow or failing disk affects.
 pub(crate) fn is_sync_call(call: &StoppedCall) -> bool {
     is_native(call) && SAVING.contains(&call.number.into())
+}
+
+/// Whether a call was stopped only because it might have been a write that is to fail.
+pub(crate) fn is_plain_write(call: &StoppedCall) -> bool {
+    let number = libc::c_long::from(call.number);
+    let is_shadowed = match SHADOWED.iter().find(|(shadowed, _)| *shadowed == number) {
+        Some((_, Rule::StopIf(index, bits))) => {
+            call.arguments[*index as usize] & u64::from(bits.cast_unsigned()) != 0
+        }
+        rule => rule.is_some(),
+    };
+    is_native(call) && WRITING.contains(&number) && !is_shadowed
 }
 
 pub(crate) fn is_rename(call: &StoppedCall) -> bool {
@@ -234,7 +280,7 @@ pub(crate) fn is_native(call: &StoppedCall) -> bool {
 
 /// Builds the seccomp filter that hands a node's `fsync` and similar calls to the supervisor, along
 /// with the further calls that its `request` asks for. All other system calls are allowed.
-fn program(architecture: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> {
+fn program(architecture: u32, request: WantedCalls) -> io::Result<Vec<sock_filter>> {
     // Check the architecture first, because the numbers of system calls depend on it.
     let mut program = vec![
         load(MACHINE_AT),
@@ -258,8 +304,8 @@ fn program(architecture: u32, request: [u8; 1]) -> io::Result<Vec<sock_filter>> 
 
 /// The instruction for calls of another architecture. It stops them if power losses are simulated,
 /// so that the lab reports that it cannot see their syncs.
-fn verdict_on_foreign_call(request: [u8; 1]) -> sock_filter {
-    if request == WANTS_SHADOW {
+fn verdict_on_foreign_call(request: WantedCalls) -> sock_filter {
+    if request.shadowed {
         return_verdict(libc::SECCOMP_RET_USER_NOTIF)
     } else {
         return_verdict(libc::SECCOMP_RET_ALLOW)
@@ -327,7 +373,7 @@ mod tests {
 
     #[test]
     fn exactly_the_saves_of_this_machine_are_stopped() {
-        let program = program(7, [0]).unwrap();
+        let program = program(7, WantedCalls::default()).unwrap();
         for number in 0..500 {
             let saves = SAVING.contains(&number.into());
             let stops = verdict(&program, 7, number) == libc::SECCOMP_RET_USER_NOTIF;

@@ -274,6 +274,7 @@ impl NodeWatch {
                     .exited_on(occasion, now, &node, exit, self.shortage());
             }
             Sighting::SilentAfterDisk { node } => conductor.monitor().silent_after_disk(now, node),
+            Sighting::WentOnAfterDisk { node } => conductor.monitor().went_on_after_disk(node),
         }
     }
 

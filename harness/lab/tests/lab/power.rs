@@ -15,7 +15,8 @@ use crate::disks::{DEADLINE, Saver, command, node, now};
 const PRELUDE: &str = "
 from os import *
 from mmap import mmap
-from ctypes import CDLL, c_long as long, get_errno
+from ctypes import CDLL, byref, c_char_p, c_long as long, c_void_p, cast, get_errno
+from struct import pack
 libc = CDLL(None, use_errno=True)
 def put(name, data=b'', flags=0):
     file = open(name, O_CREAT | O_RDWR | flags)
@@ -31,6 +32,18 @@ def preallocated():
     write(file, b'L')
     fsync(file)
     return file
+def submit(*requests):
+    # Each request of io_submit is a file, a code of linux/aio_abi.h, bytes and flags.
+    setup, send, wait = (206, 209, 208) if uname().machine == 'x86_64' else (0, 2, 4)
+    at = lambda data: cast(data, c_void_p).value or 0
+    blocks = [
+        pack('QIiHhIQQ24x', 0, 0, flags, code, 0, file, at(data), len(data or ''))
+        for file, code, data, flags in requests
+    ]
+    queue, count = long(), long(len(blocks))
+    assert libc.syscall(setup, 8, byref(queue)) == 0
+    assert libc.syscall(send, queue, count, (c_char_p * len(blocks))(*blocks)) == len(blocks)
+    assert libc.syscall(wait, queue, count, count, (long * 32)(), None) == len(blocks)
 def tick():
     libc.usleep(20_000)
 def commit():
@@ -214,7 +227,7 @@ fn a_sync_that_failed_or_still_waits_keeps_nothing() {
 }
 
 #[test]
-fn queues_that_would_hide_a_sync_are_refused_and_bad_calls_fail_as_usual() {
+fn a_queue_that_would_hide_a_sync_is_refused_and_bad_calls_fail_as_usual() {
     let Some(python) = python() else { return };
     let calls = [
         (
@@ -222,8 +235,8 @@ fn queues_that_would_hide_a_sync_are_refused_and_bad_calls_fail_as_usual() {
             libc::ENOSYS,
         ),
         (
-            format!("syscall({}, 1, 0)", libc::SYS_io_setup),
-            libc::ENOSYS,
+            format!("syscall({}, 0, 1, 8)", libc::SYS_io_submit),
+            libc::EINVAL,
         ),
         ("fsync(999)".to_owned(), libc::EBADF),
         ("fsync(pipe()[0])".to_owned(), libc::EINVAL),

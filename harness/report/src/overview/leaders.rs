@@ -160,7 +160,7 @@ pub(super) fn hits(fault: &InjectionRecord, node: &str, nodes: u32) -> bool {
 /// The nodes that an action surely keeps from working.
 pub(super) fn stopped_nodes(action: &Action) -> BTreeSet<&NodeName> {
     match action {
-        Action::Starve { .. } | Action::Ambush { .. } | Action::FillDisk { .. } => BTreeSet::new(),
+        Action::Starve { .. } | Action::Ambush { .. } => BTreeSet::new(),
         action => action.lives(),
     }
 }

@@ -1,9 +1,9 @@
 """A store in which n1 leads and has all data. The file `quirk` names one oddity."""
 
 import ctypes
+import errno
 import itertools
 import json
-import platform
 import sys
 import threading
 from http.client import HTTPConnection
@@ -15,9 +15,12 @@ quirk = Path("quirk").read_text()
 polls = itertools.count()
 reads = itertools.count()
 
-if quirk == "needs-aio":
-    io_setup = 206 if platform.machine() == "x86_64" else 0
-    if ctypes.CDLL(None).syscall(io_setup, 1, ctypes.byref(ctypes.c_ulong())) < 0:
+if quirk == "needs-io-uring":
+    # The call has bad arguments, so it fails in any case. Only the lab's refusal ends the server.
+    io_uring_setup = 425
+    ctypes.CDLL(None, use_errno=True).syscall(io_uring_setup, 0, None)
+    has_filter = "Seccomp:\t2" in Path("/proc/self/status").read_text()
+    if has_filter and ctypes.get_errno() == errno.ENOSYS:
         sys.exit("the storage does not start")
 
 

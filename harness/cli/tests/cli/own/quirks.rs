@@ -105,15 +105,15 @@ fn a_follower_that_stays_behind_is_found_and_a_store_that_needs_it_is_unchecked(
 #[test]
 fn a_refused_system_call_is_named_and_a_hunt_goes_on_without_power_losses() {
     let keys = "nodes = 1\nwarm_up = '200ms'\ntime = '2s'";
-    let Some(folder) = server("needs-aio", "netns", keys) else {
+    let Some(folder) = server("needs-io-uring", "netns", keys) else {
         return;
     };
     let at = folder.path();
     let broken = typed(at, "run --nemesis power-loss").exits_with(4);
-    broken.complains(&["the lab refused io_setup"]);
+    broken.complains(&["the lab refused io_uring_setup"]);
 
     let hunt = typed(at, "hunt --runs 3 --nemesis kill-all,power-loss").exits_with(0);
-    hunt.says(&["power-loss, which cannot follow the system's calls of io_setup"]);
+    hunt.says(&["power-loss, which cannot follow the system's calls of io_uring_setup"]);
 }
 
 #[cfg(slow_tests)]

@@ -94,6 +94,12 @@ impl Monitor {
         self.ended.push(record);
     }
 
+    /// A node has outlived a failure of its writes: it has written again, and has answered.
+    #[doc(hidden)]
+    pub fn went_on_after_disk(&mut self, node: NodeName) {
+        self.faults.past_broken_disk.insert(node);
+    }
+
     /// Adds to an exit the node's last lines, and its excuse if it has one.
     fn with_log_and_excuse(&mut self, mut ended: Ended, tail: &Tail, shortage: Shortage) -> Ended {
         let now = ended.time;

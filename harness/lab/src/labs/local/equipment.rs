@@ -77,7 +77,10 @@ impl Equipment {
         }
 
         equipment.awaited_calls = calls_awaited_by_triggers(plan);
-        if needs_sync_interception(plan) || !equipment.awaited_calls.is_empty() {
+        if needs_sync_interception(plan)
+            || needs_write_interception(plan)
+            || !equipment.awaited_calls.is_empty()
+        {
             equipment.start_supervisors(plan, folder)?;
         }
         Ok(equipment)
@@ -98,6 +101,9 @@ impl Equipment {
             };
             if !self.awaited_calls.is_empty() {
                 supervisor.intercept_renames();
+            }
+            if needs_write_interception(plan) {
+                supervisor.intercept_writes(&data);
             }
             self.supervisors.insert(node, Arc::new(supervisor));
         }
@@ -225,6 +231,13 @@ fn needs_sync_interception(plan: &RunSpec) -> bool {
         .iter()
         .any(|trigger| trigger.on == EventPattern::Sync);
     loses_unsynced_data(plan) || delays_or_fails_syncs || awaits_syncs
+}
+
+/// Whether the plan has a fault that counts only if a write of the node has failed.
+fn needs_write_interception(plan: &RunSpec) -> bool {
+    has_fault(plan, |kind| {
+        matches!(kind, FaultKind::WriteFailure | FaultKind::FullDisk)
+    })
 }
 
 /// Whether the plan has a fault that discards data which a node has written but not synced.

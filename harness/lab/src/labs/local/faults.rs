@@ -79,6 +79,7 @@ pub(super) fn prepare(
         }),
         Action::FailDisk { nodes } => break_disks(nodes, DiskError::Failing),
         Action::FailCall { nodes } => break_disks(nodes, DiskError::FailingOnce),
+        Action::FailWrites { nodes, writes } => break_disks(nodes, DiskError::Writes(writes)),
         Action::FillDisk { nodes } => break_disks(nodes, DiskError::Full),
         Action::LockDisk { nodes } => break_disks(nodes, DiskError::ReadOnly),
         Action::PowerLoss {

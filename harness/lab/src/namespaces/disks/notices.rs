@@ -2,20 +2,18 @@
 //! renames.
 
 use std::ffi::OsStr;
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
+use super::caller::{AsyncOperation, Caller, as_c_int};
 use crate::os::kernel::StoppedCall;
 use crate::os::seccomp::{SYS_RENAMEAT, is_native};
 use crate::os::shadow::{FileEffect, Scope};
 
 /// `AT_FDCWD` as an argument.
 const CWD: u64 = libc::AT_FDCWD.cast_unsigned() as u64;
-/// The longest path, with its final zero.
-const PATH_MAX: usize = 4_096;
 
 /// Describes how an intercepted system call affects the durability of files. The list is empty if
 /// the call is about to fail, or its thread is gone.
@@ -24,7 +22,7 @@ pub(super) fn read(call: &StoppedCall) -> io::Result<Vec<FileEffect>> {
         let text = "the node runs a 32-bit program, whose fsyncs the lab cannot see";
         return Err(io::Error::other(text));
     }
-    let caller = Caller(format!("/proc/{}", call.thread).into());
+    let caller = Caller::of(call);
     match caller.file_effects(call) {
         Err(error) if is_bad_argument(&error) || !caller.is_alive() => Ok(Vec::new()),
         effects => effects,
@@ -54,9 +52,6 @@ fn is_bad_argument(error: &io::Error) -> bool {
     )
 }
 
-/// The calling thread's folder in `/proc`.
-struct Caller(PathBuf);
-
 impl Caller {
     /// Translates an intercepted system call into its effects on files, so that a simulated power
     /// loss knows which data is durable. The arguments are in the order of the call's man page.
@@ -70,6 +65,7 @@ impl Caller {
             libc::SYS_msync => self.decode_msync(args)?,
             // This write is intercepted only if its flags ask for a flush.
             libc::SYS_pwritev2 => vec![self.decode_pwritev2(args)],
+            libc::SYS_io_submit => self.decode_io_submit(call)?,
 
             // Opening a file may empty it (`O_TRUNC`), or make each write durable (`O_SYNC`).
             libc::SYS_openat => effects_of_open(self.path(args[0], args[1])?, as_c_int(args[2])),
@@ -151,55 +147,50 @@ impl Caller {
         }
     }
 
-    /// Whether the calling thread still has its memory. A killed thread loses that first, and
-    /// `/proc` then denies access to its other files.
-    fn is_alive(&self) -> bool {
-        match fs::read(self.0.join("statm")) {
-            Ok(sizes) => !sizes.starts_with(b"0 "),
-            Err(error) => !matches!(error.raw_os_error(), Some(libc::ENOENT | libc::ESRCH)),
-        }
-    }
-
-    fn descriptor_path(&self, descriptor: u64) -> PathBuf {
-        match as_c_int(descriptor) {
-            libc::AT_FDCWD => self.0.join("cwd"),
-            number => self.0.join(format!("fd/{number}")),
-        }
-    }
-
-    /// The path at `address`, as the caller would resolve it from the folder `base`.
-    fn path(&self, base: u64, address: u64) -> io::Result<PathBuf> {
-        let mut bytes = [0; PATH_MAX];
-        self.read(address, &mut bytes)?;
-        let text = bytes.split(|byte| *byte == 0).next().unwrap_or_default();
-        let path = Path::new(OsStr::from_bytes(text));
-        let starts = [
-            ("/proc/self", ""),
-            ("/proc/thread-self", ""),
-            ("/dev/fd", "fd"),
-            ("/", "root"),
-        ];
-        let absolute = starts
+    /// Decodes `io_submit`. Its syncs count from now on, although the kernel completes them later:
+    /// a power loss may keep more than was promised, but not less.
+    fn decode_io_submit(&self, call: &StoppedCall) -> io::Result<Vec<FileEffect>> {
+        let requests = self.async_requests(call)?;
+        let has_sync = requests
             .iter()
-            .find_map(|(start, own)| Some(self.0.join(own).join(path.strip_prefix(start).ok()?)));
-        Ok(absolute.unwrap_or_else(|| self.descriptor_path(base).join(path)))
-    }
+            .any(|request| !matches!(request.operation, AsyncOperation::Write { .. }));
 
-    /// Reads the caller's memory, as far as it is mapped.
-    fn read(&self, address: u64, bytes: &mut [u8]) -> io::Result<usize> {
-        File::open(self.0.join("mem"))?.read_at(bytes, address)
+        let mut effects = Vec::new();
+        for request in requests {
+            let path = self.descriptor_path(request.descriptor);
+            let Ok(metadata) = path.metadata() else {
+                // The kernel stops at a bad descriptor too.
+                break;
+            };
+            if !metadata.is_file() && !metadata.is_dir() {
+                continue;
+            }
+            effects.push(match request.operation {
+                AsyncOperation::Fsync => FileEffect::Sync(path, metadata, Scope::Inode),
+                AsyncOperation::Fdatasync => FileEffect::Sync(path, metadata, Scope::Data),
+                // A sync among the same requests may cover a write that has yet to be made.
+                AsyncOperation::Write { flags } if has_sync || flags & libc::RWF_SYNC != 0 => {
+                    FileEffect::WriteThrough(path, Scope::Inode)
+                }
+                AsyncOperation::Write { flags } if flags & libc::RWF_DSYNC != 0 => {
+                    FileEffect::WriteThrough(path, Scope::Data)
+                }
+                AsyncOperation::Write { .. } => continue,
+            });
+        }
+        Ok(effects)
     }
 
     /// A sync of each file that is mapped between two addresses.
     fn syncs_of_mapped_files(&self, from: u64, to: u64) -> io::Result<Vec<FileEffect>> {
-        let maps = fs::read(self.0.join("maps"))?;
+        let maps = fs::read(self.file("maps"))?;
         let synced = |line: &[u8]| {
             let mut fields = line.splitn(6, |byte| *byte == b' ');
             let (start, end) = str::from_utf8(fields.next()?).ok()?.split_once('-')?;
             let [start, end] = [start, end].map(|hex| u64::from_str_radix(hex, 16).ok());
             let path = fields.nth(4)?.trim_ascii_start().strip_prefix(b"/")?;
             (start? < to && from < end?).then(|| {
-                let path = self.0.join("root").join(OsStr::from_bytes(path));
+                let path = self.file("root").join(OsStr::from_bytes(path));
                 // If the mapped path no longer exists, the file may have another name, so count all
                 // files as synced.
                 path.metadata().map_or(FileEffect::SyncAll, |seen| {
@@ -227,12 +218,4 @@ fn sync_scope(is_whole_inode: bool) -> Scope {
     } else {
         Scope::Data
     }
-}
-
-#[expect(
-    clippy::cast_possible_truncation,
-    reason = "the kernel ignores the upper half of an int"
-)]
-fn as_c_int(argument: u64) -> i32 {
-    argument as i32
 }

@@ -1,6 +1,8 @@
-//! Whether a node's syncs pass, are delayed or fail, and how many did.
+//! Whether a node's syncs and writes pass, are delayed or fail, and how many did.
 
 use std::time::Duration;
+
+use testimony_engine::FailingWrites;
 
 /// Whether a node's syncs pass, are delayed or fail.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,4 +25,32 @@ pub struct SaveCounts {
     pub delayed: u64,
     /// The syncs that the supervisor made fail.
     pub failed: u64,
+}
+
+/// Whether a node's writes to its data files pass or fail.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Writes {
+    /// The writes pass, and the lab does not look where they go.
+    #[default]
+    Unwatched,
+    /// The writes pass, and are counted.
+    Counted,
+    /// The writes that need more room on the disk fail.
+    NoRoom,
+    Fail(FailingWrites),
+}
+
+/// What has become of a node's writes to its data files.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct WriteCounts {
+    pub(crate) passed: u64,
+    pub(crate) failed: u64,
+    pub(crate) cut_short: u64,
+}
+
+impl WriteCounts {
+    /// The writes that failed or were cut short.
+    pub(crate) fn spoilt(self) -> u64 {
+        self.failed + self.cut_short
+    }
 }

@@ -1,6 +1,7 @@
-//! The thread that lets the nodes' syncs pass, delays them, or fails them.
+//! The thread that lets the nodes' disk calls pass, delays them, or fails them.
 
 mod holding;
+mod writes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IoSliceMut};
@@ -20,8 +21,9 @@ use testimony_engine::NodeName;
 use super::volatile::VolatileDisk;
 use super::{SaveCounts, Saves};
 use crate::os::kernel::{self, Decision, StoppedCall};
-use crate::os::seccomp::{self, WANTS_RENAMES, WANTS_SHADOW, is_sync_call};
+use crate::os::seccomp::{self, WantedCalls, is_plain_write, is_sync_call};
 use holding::Holding;
+use writes::WritePolicy;
 
 /// The timeout of a poll while no delayed sync is waiting.
 const IDLE: Duration = Duration::from_secs(1);
@@ -55,6 +57,7 @@ struct Orders {
     ended: bool,
     watcher: Option<SyncWatcher>,
     holding: Holding,
+    writes: WritePolicy,
     /// The names of the system calls that were refused.
     refused_calls: BTreeSet<&'static str>,
 }
@@ -143,11 +146,7 @@ impl Supervisor {
     pub fn expect(&self, node: &NodeName) -> io::Result<OwnedFd> {
         let flags = SocketFlags::CLOEXEC;
         let (ours, theirs) = socketpair(AddressFamily::UNIX, SocketType::STREAM, flags, None)?;
-        if self.shared.disk.is_some() {
-            rustix::io::write(&ours, &WANTS_SHADOW)?;
-        } else if self.shared.orders().holding.stops_renames {
-            rustix::io::write(&ours, &WANTS_RENAMES)?;
-        }
+        rustix::io::write(&ours, &[self.shared.wanted_calls().to_byte()])?;
         let stage = ListenerStage::Expected(ours);
         self.shared.orders().programs += 1;
         self.shared.orders().newcomers.push(Process {
@@ -236,6 +235,15 @@ impl Orders {
 impl SupervisorState {
     fn orders(&self) -> MutexGuard<'_, Orders> {
         self.orders.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn wanted_calls(&self) -> WantedCalls {
+        let orders = self.orders();
+        WantedCalls {
+            shadowed: self.disk.is_some(),
+            renames: orders.holding.stops_renames,
+            writes: orders.writes.is_on(),
+        }
     }
 
     /// Wakes the thread. The write fails only if the eventfd is full, and so already readable.
@@ -351,7 +359,8 @@ impl SupervisorThread {
     /// Receives and configures the seccomp listener that a new process sends over `socket`.
     fn accept_listener(&self, socket: &OwnedFd) -> Option<Arc<OwnedFd>> {
         let listener = receive_listener(socket)?;
-        if self.shared.disk.is_some() {
+        let wanted = self.shared.wanted_calls();
+        if wanted.shadowed || wanted.writes {
             kernel::wake_in_turns(&listener);
         }
         Some(Arc::new(listener))
@@ -371,7 +380,15 @@ impl SupervisorThread {
                 self.shared.orders().refused_calls.insert(name);
                 decide(listener, call.id, Decision::Fail(libc::ENOSYS));
             }
-            Ok(Some(call)) => self.admit(node, listener, call),
+            Ok(Some(call)) => {
+                let spoilt = self.shared.orders().writes.spoil(&call);
+                match spoilt {
+                    Some(decision) => decide(listener, call.id, decision),
+                    // A power loss must not hold these up: a node answers by such a write.
+                    None if is_plain_write(&call) => decide(listener, call.id, Decision::Proceed),
+                    None => self.admit(node, listener, call),
+                }
+            }
             Ok(None) => {}
             Err(error) => tracing::warn!(%node, %error, "cannot receive an intercepted disk call"),
         }

@@ -14,6 +14,7 @@ use testimony_engine::{Chance, DiskRules, NodeName};
 use tokio::time::Instant;
 
 pub use saves::{SaveCounts, Saves};
+pub(crate) use saves::{WriteCounts, Writes};
 
 use crate::os::process::needs_linux;
 
@@ -89,6 +90,16 @@ impl Supervisor {
     pub(crate) fn watch(&self, _: impl Fn(&NodeName)) {}
 
     pub(crate) fn intercept_renames(&self) {}
+
+    pub(crate) fn intercept_writes(&self, _: &Path) {}
+
+    pub(crate) fn decide_writes(&self, _: Writes) -> WriteCounts {
+        match self.0 {}
+    }
+
+    pub(crate) fn write_counts(&self) -> WriteCounts {
+        match self.0 {}
+    }
 
     pub(crate) fn hold(&self, _: impl Fn(u64, DiskCall, Vec<PathBuf>) -> bool) {}
 

@@ -116,6 +116,10 @@ impl VolatileDisk {
             return Decision::Proceed;
         }
         state.last_sync = Some(Instant::now());
+        // Only the kernel can complete an asynchronous request.
+        if libc::c_long::from(call.number) == libc::SYS_io_submit {
+            return Decision::Proceed;
+        }
         Decision::Succeed
     }
 

@@ -1,11 +1,12 @@
-//! Faults of disks: syncs are slow or fail, or the disk is full or read-only.
+//! Faults of disks: syncs are slow or fail, writes fail, or the disk is full or read-only.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use testimony_engine::finding::Occasion;
-use testimony_engine::{BoxFuture, NodeName};
+use testimony_engine::number::counted;
+use testimony_engine::{BoxFuture, FailingWrites, NodeName};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::processes::NodeGroup;
@@ -14,12 +15,12 @@ use crate::lab::sightings::Sighting;
 use crate::lab::verification::{Seen, all, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 use crate::labs::local::nodes::Handling;
-use crate::namespaces::disks::{SaveCounts, Saves, SmallDisk, Supervisor};
+use crate::namespaces::disks::{SaveCounts, Saves, SmallDisk, Supervisor, WriteCounts, Writes};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// How long a node whose sync has failed is watched for its exit.
+/// How long a node whose disk call has failed is watched for its exit.
 const END_WATCH: Duration = Duration::from_millis(500);
-/// How long a heal waits for the next sync.
+/// How long a heal waits for the next sync or write.
 const SAVE_WATCH: Duration = Duration::from_millis(500);
 /// A node that has outlived a fault of its disk answers within this time, or it is restarted.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
@@ -68,6 +69,7 @@ impl Injection for SlowDisk {
 pub(super) enum DiskError {
     Failing,
     FailingOnce,
+    Writes(FailingWrites),
     Full,
     ReadOnly,
 }
@@ -82,6 +84,8 @@ pub(super) struct BrokenDisk {
 struct AffectedNode {
     /// How often the node had logged the disk error before the fault.
     errors_before_fault: usize,
+    /// What became of the node's writes during the fault. The first heal sets it.
+    writes: OnceLock<WriteCounts>,
     /// A sentence on whether the node exited, went on or stopped answering. The heal sets it.
     reaction: OnceLock<String>,
 }
@@ -95,6 +99,7 @@ impl Injection for BrokenDisk {
                 .set_handling(node, Handling::Fault(Occasion::BrokenDisk));
             let before = AffectedNode {
                 errors_before_fault: self.logged_errors(node),
+                writes: OnceLock::new(),
                 reaction: OnceLock::new(),
             };
             self.nodes.insert(node.clone(), before);
@@ -102,6 +107,9 @@ impl Injection for BrokenDisk {
         match self.error {
             DiskError::Failing => Box::pin(fail(&self.group)),
             DiskError::FailingOnce => Box::pin(all(nodes, |node| fail_once(local, node))),
+            DiskError::Writes(writes) => Box::pin(all(nodes, move |node| {
+                fail_writes(local, node, Writes::Fail(writes))
+            })),
             DiskError::Full => Box::pin(fill(&self.group)),
             DiskError::ReadOnly => Box::pin(all(nodes, |node| lock(local, node))),
         }
@@ -135,7 +143,11 @@ impl BrokenDisk {
         match self.error {
             DiskError::Failing => supervisor(local, node)?.decide(node, Saves::AsUsual),
             DiskError::FailingOnce => supervisor(local, node)?.fail_none(),
-            DiskError::Full => disk(local, node)?.make_room().map_err(prefix_error(node))?,
+            DiskError::Writes(_) => self.let_writes_pass(node)?,
+            DiskError::Full => {
+                disk(local, node)?.make_room().map_err(prefix_error(node))?;
+                self.let_writes_pass(node)?;
+            }
             DiskError::ReadOnly => disk(local, node)?.unlock().map_err(prefix_error(node))?,
         }
 
@@ -149,6 +161,14 @@ impl BrokenDisk {
             local.restart(node).await?;
         }
         local.nodes.set_handling(node, Handling::None);
+        Ok(())
+    }
+
+    fn let_writes_pass(&self, node: &NodeName) -> Result<(), String> {
+        let counts = supervisor(&self.group.local, node)?.decide_writes(Writes::Unwatched);
+        if let Some(affected) = self.nodes.get(node) {
+            affected.writes.get_or_init(|| counts);
+        }
         Ok(())
     }
 
@@ -168,29 +188,75 @@ impl BrokenDisk {
         };
 
         let cluster = &*self.group.local;
+        let has_written = match self.error {
+            DiskError::Writes(_) => watch_next_write(cluster, node).await?,
+            _ => false,
+        };
         let mut is_left_hanging = false;
         let outcome = if !cluster.nodes.is_running(node) {
             "ended"
         } else if answers_in_time(cluster, node).await {
+            if has_written {
+                let sighting = Sighting::WentOnAfterDisk { node: node.clone() };
+                cluster.nodes.sightings.add(sighting);
+            }
             "went on"
         } else {
             is_left_hanging = leave_or_kill(cluster, node).await?;
             "stopped answering"
         };
-        let sentence = format!("{node} {logged}{outcome}");
+        let writes = affected.writes.get().copied().unwrap_or_default();
+        let sentence = format!("{node} {logged}{outcome}{}", after_writes(writes));
         affected.reaction.get_or_init(|| sentence);
         Ok(is_left_hanging)
     }
 
-    /// How often the node has logged the kernel's text for this disk error. Only such a line shows
-    /// that the node tried to write.
+    /// How often the node has logged the kernel's text for this disk error.
     fn logged_errors(&self, node: &NodeName) -> usize {
         let message = match self.error {
-            DiskError::Failing | DiskError::FailingOnce => return 0,
+            DiskError::Failing | DiskError::FailingOnce | DiskError::Writes(_) => return 0,
             DiskError::Full => "no space left on device",
             DiskError::ReadOnly => "read-only file system",
         };
         self.group.local.nodes.lines_with(node, message)
+    }
+}
+
+/// The end of a sentence on a node's reaction, such as " after 3 failed writes".
+fn after_writes(counts: WriteCounts) -> String {
+    let failed = counted(counts.failed, "failed write");
+    match (counts.cut_short, counts.failed) {
+        (0, 0) => String::new(),
+        (0, _) => format!(" after {failed}"),
+        (_, 0) => " after a short write".to_owned(),
+        _ => format!(" after a short write and {failed}"),
+    }
+}
+
+/// Waits for a write of the node to its healed disk, and then briefly for its exit: some servers
+/// note an error, and stop when they next want to write. Returns whether the node has written.
+async fn watch_next_write(local: &LocalCluster, node: &NodeName) -> Result<bool, String> {
+    let supervisor = supervisor(local, node)?;
+    supervisor.decide_writes(Writes::Counted);
+    let deadline = Instant::now() + SAVE_WATCH;
+    while local.nodes.is_running(node)
+        && supervisor.write_counts().passed == 0
+        && Instant::now() < deadline
+    {
+        sleep(POLL_INTERVAL).await;
+    }
+    let has_written = supervisor.decide_writes(Writes::Unwatched).passed > 0;
+    if has_written {
+        watch_exit(local, node).await;
+    }
+    Ok(has_written)
+}
+
+/// Waits for the node's exit, but no longer than [`END_WATCH`].
+async fn watch_exit(local: &LocalCluster, node: &NodeName) {
+    let deadline = Instant::now() + END_WATCH;
+    while local.nodes.is_running(node) && Instant::now() < deadline {
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -230,14 +296,22 @@ async fn fail_once(local: &LocalCluster, node: &NodeName) -> Result<(), String> 
     while supervisor.counts(node).failed == before {
         sleep(POLL_INTERVAL).await;
     }
-    let deadline = Instant::now() + END_WATCH;
-    while local.nodes.is_running(node) && Instant::now() < deadline {
+    watch_exit(local, node).await;
+    Ok(())
+}
+
+/// Verified when a write of the node has failed or was cut short.
+async fn fail_writes(local: &LocalCluster, node: &NodeName, writes: Writes) -> Result<(), String> {
+    let supervisor = supervisor(local, node)?;
+    supervisor.decide_writes(writes);
+    while supervisor.write_counts().spoilt() == 0 {
         sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
-/// Fills each node's disk until the lab's own write finds no room.
+/// Fills each node's disk until the lab's own write finds no room. Verified when a write of every
+/// node has failed too, since a node may go on in the space that it has reserved.
 async fn fill(group: &NodeGroup) -> Seen {
     let NodeGroup { local, nodes } = group;
     let mut notes = Vec::new();
@@ -245,6 +319,7 @@ async fn fill(group: &NodeGroup) -> Seen {
         let used = disk(local, node)?.fill().map_err(prefix_error(node))?;
         notes.push(format!("{node} has no room beyond {} KiB", used / 1_024));
     }
+    all(nodes, |node| fail_writes(local, node, Writes::NoRoom)).await?;
     Ok(Some(notes.join(", ")))
 }
 

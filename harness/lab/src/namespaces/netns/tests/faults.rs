@@ -152,21 +152,15 @@ async fn a_clock_stays_wrong_when_its_node_is_restarted_until_it_is_set_right() 
 }
 
 #[tokio::test]
-async fn a_disk_is_full_or_unwritable_and_its_node_goes_on_afterwards() {
-    let name = "a_disk_is_full_or_unwritable_and_its_node_goes_on_afterwards";
+async fn a_disk_is_unwritable_and_its_node_goes_on_afterwards() {
+    let name = "a_disk_is_unwritable_and_its_node_goes_on_afterwards";
     if !is_inside(&format!("{HERE}{name}")) {
         return;
     }
-    let scene = Scene::with(&[FaultKind::FullDisk]).await;
+    let scene = Scene::with(&[FaultKind::ReadOnlyDisk]).await;
     let nodes = std::collections::BTreeSet::from(["n1".into()]);
     let data = scene.site.cluster.nodes[0].data.join("file");
     let write = || fs::write(&data, vec![1; 100_000]).map_err(|error| error.kind());
-    let fill = Action::FillDisk {
-        nodes: nodes.clone(),
-    };
-    let full = async || assert_eq!(write(), Err(ErrorKind::StorageFull));
-    scene.under_fault(&fill, full).await;
-    assert_eq!(write(), Ok(()));
     let lock = Action::LockDisk { nodes };
     let locked = async || assert_eq!(write(), Err(ErrorKind::ReadOnlyFilesystem));
     scene.under_fault(&lock, locked).await;

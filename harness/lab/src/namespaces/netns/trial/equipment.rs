@@ -95,9 +95,15 @@ pub(super) fn saves() -> Support {
         let seen = supervise(&supervisor, &folder);
         std::fs::remove_dir_all(&folder).and(seen)
     };
-    let faults = [FaultKind::SlowDisk, FaultKind::DiskFailure].into();
+    let faults = [
+        FaultKind::SlowDisk,
+        FaultKind::DiskFailure,
+        FaultKind::FullDisk,
+        FaultKind::WriteFailure,
+    ]
+    .into();
     support(
-        "slow and failing fsync",
+        "slow and failing fsync, and failing writes",
         faults,
         tried(),
         "the lab needs Linux 5.5 with CONFIG_SECCOMP_FILTER",

@@ -1,0 +1,197 @@
+//! Writes below the data folder fail or are cut short, and count only if one has.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use super::SCENARIO;
+use crate::example::{PYTHON, change, example_in_lab};
+use crate::program::{file, text_of, typed};
+
+/// The labs that fail writes. The tests of the README's command take only the cheaper one.
+const LABS: &[&str] = if cfg!(slow_tests) {
+    &["virtual", "netns"]
+} else {
+    &["virtual"]
+};
+
+/// The example on one node, with faults that come 2 s apart. Each has a kind, and further keys.
+fn server(lab: &str, faults: &[(&str, &str)]) -> Option<tempfile::TempDir> {
+    let folder = example_in_lab("your-system", lab)?;
+    let mut keys = format!(
+        "nodes = 1\nseed = 1\nlab = '{lab}'\nwarm_up = '200ms'\ntime = '{}s'\ninjections = [",
+        2 * faults.len()
+    );
+    for (index, (kind, fault)) in faults.iter().enumerate() {
+        keys += &format!(
+            "{{ at = '{}s', duration = '500ms', kind = '{kind}', \
+             fault = {{ nodes = ['n1'], {fault} }} }},",
+            2 * index
+        );
+    }
+    change(folder.path(), SCENARIO, "nodes = 3", &(keys + "]"));
+    change(folder.path(), SCENARIO, "rate = 100", "rate = 30");
+    change(folder.path(), SCENARIO, "python3", PYTHON);
+    Some(folder)
+}
+
+/// Keeps the server's own log outside its data folder.
+fn move_log_outside(folder: &Path) {
+    change(
+        folder,
+        "server.py",
+        r#"folder, "log""#,
+        r#"folder, "../log""#,
+    );
+}
+
+/// Runs `writes.py` under one fault, and returns the lines that it prints.
+fn spoilt_calls(lab: &str, fault: &str) -> Option<Vec<String>> {
+    let fault = format!("do = 'fail-writes', {fault}");
+    let folder = server(lab, &[("write-failure", &fault)])?;
+    let folder = folder.path();
+    move_log_outside(folder);
+    file(folder, "writes.py", include_str!("writes.py"));
+    change(
+        folder,
+        "server.py",
+        "    main()",
+        "    import writes; main()",
+    );
+    if lab == "netns" && cfg!(target_arch = "x86_64") {
+        file(folder, "async", "");
+    }
+
+    let run = typed(folder, "run").exits_with(0);
+    run.says(&["1 verified"]);
+    let lines = text_of(folder, "runs/latest/nodes/n1/stdout");
+    Some(lines.lines().map(str::to_owned).collect())
+}
+
+#[test]
+fn every_kind_of_write_fails_but_only_below_the_data_folder() {
+    for &lab in LABS {
+        let Some(lines) = spoilt_calls(lab, "error = 'no-space'") else {
+            continue;
+        };
+        let mut expected = BTreeSet::from([
+            "write ENOSPC",
+            "writev ENOSPC",
+            "reserved ENOSPC",
+            "fallocate ENOSPC",
+            "grow EIO",
+        ]);
+        if lab == "netns" && cfg!(target_arch = "x86_64") {
+            expected.insert("async EAGAIN");
+        }
+        let seen = BTreeSet::from_iter(lines.iter().map(String::as_str));
+        assert_eq!(seen, expected, "{lab}");
+    }
+}
+
+#[cfg(slow_tests)]
+#[test]
+fn a_short_write_leaves_its_first_bytes_and_the_next_one_to_its_file_fails() {
+    let mut seen = BTreeSet::new();
+    for &lab in LABS {
+        for skip in 0..3 {
+            let fault = format!(
+                "error = 'io', skip = {skip}, times = 2, cut_short = true, one_file = true"
+            );
+            let Some(lines) = spoilt_calls(lab, &fault) else {
+                continue;
+            };
+            let expected = [
+                ["write short 5", "write EIO"],
+                ["writev short 3", "writev EIO"],
+                ["reserved short 3", "fallocate EIO"],
+            ];
+            // In real time, the fault may begin amid the script's calls.
+            let is_expected = expected.iter().any(|pair| lines == pair);
+            assert!(
+                is_expected || (lab == "netns" && lines.len() == 2),
+                "{lines:?}"
+            );
+            if lab == "virtual" {
+                assert!(seen.insert(lines), "each `skip` hits another call");
+            }
+        }
+    }
+}
+
+const SHORT_WRITE_AND_KILL: &[(&str, &str)] = &[
+    (
+        "write-failure",
+        "do = 'fail-writes', times = 1, cut_short = true",
+    ),
+    ("kill-one", "do = 'kill'"),
+];
+
+#[cfg(slow_tests)]
+#[test]
+fn a_server_that_stops_at_a_short_write_passes() {
+    for &lab in LABS {
+        let Some(folder) = server(lab, SHORT_WRITE_AND_KILL) else {
+            continue;
+        };
+        typed(folder.path(), "run").exits_with(0);
+        let journal = text_of(folder.path(), "runs/latest/injections.jsonl");
+        assert!(
+            journal.contains("n1 ended after a short write"),
+            "{journal}"
+        );
+    }
+}
+
+#[test]
+fn a_server_that_overlooks_a_short_write_is_found_at_its_next_start() {
+    for &lab in LABS {
+        let Some(folder) = server(lab, SHORT_WRITE_AND_KILL) else {
+            continue;
+        };
+        change(folder.path(), "server.py", "== len(line)", "> 0");
+        let run = typed(folder.path(), "run").exits_with(1);
+        run.says(&["JSONDecodeError"]);
+    }
+}
+
+#[cfg(slow_tests)]
+#[test]
+fn a_crash_after_the_heal_is_not_excused_once_the_server_has_written_again() {
+    let fault = [("write-failure", "do = 'fail-writes', times = 1")];
+    let Some(folder) = server("virtual", &fault) else {
+        return;
+    };
+    let folder = folder.path();
+    change(folder, SCENARIO, "time = '2s'", "time = '4s'");
+    let goes_on = "threading.Timer(2.5, os.abort).start(); raise OSError";
+    change(folder, "server.py", "os._exit(1)", goes_on);
+    let run = typed(folder, "run").exits_with(1);
+    run.says(&["SIGABRT"]);
+}
+
+#[cfg(slow_tests)]
+#[test]
+fn a_fault_under_which_no_write_fails_does_not_count() {
+    let faults = [
+        ("write-failure", "do = 'fail-writes'"),
+        ("full-disk", "do = 'fill-disk'"),
+    ];
+    for fault in faults {
+        let Some(folder) = server("virtual", &[fault]) else {
+            return;
+        };
+        move_log_outside(folder.path());
+        let run = typed(folder.path(), "run").exits_with(4);
+        run.says(&["not seen to take effect"]);
+    }
+}
+
+#[test]
+fn a_fault_that_fails_no_write_is_refused() {
+    let fault = [("write-failure", "do = 'fail-writes', times = 0")];
+    let Some(folder) = server("virtual", &fault) else {
+        return;
+    };
+    let run = typed(folder.path(), "run").exits_with(2);
+    run.complains(&["`times` is at least 1"]);
+}
