@@ -166,7 +166,7 @@ impl Conductor {
             // Which calls the clients make.
             workload: spec.generator(),
             has_program: spec.workload_program().is_some(),
-            processes: Processes::new(plan),
+            processes: Processes::new(spec),
             calls: Calls::new(spec), // Is `None` unless the plan lists the calls.
             updates_until: settings.updates_until,
             is_quiet: false, // From `updates_until` on, the clients only read.
@@ -574,7 +574,11 @@ impl Conductor {
             && let Some(caller) = self.pick()
         {
             self.pace_call();
-            let call = self.draw_call(caller.process);
+            let call = if self.processes.is_subscriber(&caller) {
+                self.workload.next_of_subscriber(caller.process, self.now)
+            } else {
+                self.draw_call(caller.process)
+            };
             commands.push(self.invoke(&caller, call, Purpose::Work));
         }
     }

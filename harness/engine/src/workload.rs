@@ -76,6 +76,19 @@ impl Workload {
         self
     }
 
+    /// The same workload, whose subscribers may begin at future revisions if that `is_allowed`.
+    pub(crate) fn watching_ahead(mut self, is_allowed: bool) -> Self {
+        if is_allowed {
+            self.0.allow_future_watches();
+        }
+        self
+    }
+
+    /// The next watch or poll of a process that makes no other calls.
+    pub(crate) fn next_of_subscriber(&mut self, process: ProcessId, now: Nanos) -> Call {
+        self.0.next_of_subscriber(process, now)
+    }
+
     /// The next operation of `process`, which must not have one open.
     pub fn next(&mut self, process: ProcessId, now: Nanos) -> Call {
         self.0.next(process, now)

@@ -20,7 +20,8 @@ pub use error::TargetError;
 pub use isolation::settle_isolation;
 pub use options::TargetOptions;
 pub use registry::{
-    quick_failover, server_program, setting_choices, target, target_of, targets, unknown,
+    hunt_promises, quick_failover, server_program, setting_choices, target, target_of, targets,
+    unknown,
 };
 pub use scenario as own;
 pub use third_party::scaffold::installed;

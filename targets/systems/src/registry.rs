@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use testimony_engine::hunt::Promises;
 use testimony_engine::plan::isolation::ISOLATION;
 use testimony_engine::plan::{Choices, ServerProgram};
 use testimony_engine::{Plan, RunSpec, Target, TargetInfo};
@@ -23,6 +24,7 @@ const SYSTEMS: &[System] = &[
         info: openraft::info,
         choices: &[],
         quick_failover: &[],
+        add_promises: |_| {},
         server: None,
         build: |options, _, _| Ok(Arc::new(openraft::target(options)?)),
     },
@@ -30,6 +32,7 @@ const SYSTEMS: &[System] = &[
         info: etcd::info,
         choices: etcd::CHOICES,
         quick_failover: etcd::QUICK_FAILOVER,
+        add_promises: etcd::add_promises,
         server: Some((etcd::find, installed::version)),
         build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::with_program(&options, chosen)?)),
     },
@@ -37,6 +40,7 @@ const SYSTEMS: &[System] = &[
         info: nats::info,
         choices: nats::CHOICES,
         quick_failover: &[],
+        add_promises: |_| {},
         server: Some((nats::find, installed::version)),
         build: |options, demands, chosen| {
             let target = nats::NatsTarget::with_program(&options, chosen)?;
@@ -47,6 +51,7 @@ const SYSTEMS: &[System] = &[
         info: redis::info,
         choices: redis::CHOICES,
         quick_failover: &[],
+        add_promises: |_| {},
         server: Some((redis::find, installed::version)),
         build: |options, _, chosen| {
             Ok(Arc::new(redis::RedisTarget::with_program(
@@ -58,6 +63,7 @@ const SYSTEMS: &[System] = &[
         info: zookeeper::info,
         choices: zookeeper::CHOICES,
         quick_failover: zookeeper::QUICK_FAILOVER,
+        add_promises: zookeeper::add_promises,
         server: Some((zookeeper::find, zookeeper::version)),
         build: |options, demands, chosen| {
             let target = zookeeper::ZooKeeperTarget::with_program(&options, chosen)?;
@@ -68,6 +74,7 @@ const SYSTEMS: &[System] = &[
         info: postgres::info,
         choices: postgres::CHOICES,
         quick_failover: &[],
+        add_promises: |_| {},
         server: Some((postgres::find, installed::version)),
         build: |options, demands, chosen| {
             let target = postgres::PostgresTarget::with_program(&options, chosen)?;
@@ -82,6 +89,8 @@ struct System {
     choices: HuntChoices,
     /// The names and values of the settings under which the system elects soonest.
     quick_failover: &'static [(&'static str, &'static str)],
+    /// Adds what else a hunt may assume about the system.
+    add_promises: fn(&mut Promises),
     /// The functions that find the server's executable and read its version. `None` if the server
     /// is built into Testimony.
     server: Option<(Find, Version)>,
@@ -125,6 +134,19 @@ pub fn quick_failover(info: &TargetInfo) -> BTreeMap<String, String> {
         .flat_map(|system| system.quick_failover)
         .map(|&(name, value)| (name.to_owned(), value.to_owned()))
         .collect()
+}
+
+/// All that a hunt may assume about any target.
+#[doc(hidden)]
+pub fn hunt_promises(info: &TargetInfo) -> Promises {
+    let mut promises = bundled::promises(info);
+    promises.quick_failover = quick_failover(info);
+    for system in SYSTEMS {
+        if (system.info)().name == info.name {
+            (system.add_promises)(&mut promises);
+        }
+    }
+    promises
 }
 
 /// Builds the target of a plan; `program` is the executable that contains the bundled servers.

@@ -57,13 +57,14 @@ const KEYS: &str = "
     findings.expected_exits = [{ code = 3 }] | process virtual netns compose maelstrom
     triggers = [{ on = 'sync', strike = 'kill' }] | virtual netns sim
     max_txn_length = 2 |
+    subscribers = 2 |
     workload.offsets = 10 |";
 
 /// The keys at the top that mean the same in every lab. `hunt` is for that command.
 const EVERYWHERE: &str = "name lab seed nodes clients rate calm_rate promise warm_up time \
     updates_until call_timeout verify_timeout start_wait recovery require_recovery \
     require_progress require_availability final_reads variables secrets injections script version \
-    nemesis hunt tempo shrunk origin left_out";
+    nemesis hunt tempo shrunk origin left_out future_watches";
 
 /// A row of `KEYS`.
 struct KeyRow {

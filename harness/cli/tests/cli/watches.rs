@@ -188,3 +188,33 @@ fn rafts_watches_pass_unless_a_compaction_drops_a_removal() {
         .says(&["gap"]);
     typed(folder.path(), "check runs/latest/counterexample.jsonl").exits_with(1);
 }
+
+#[test]
+fn a_subscriber_resumes_one_watch_at_one_node_through_all_faults() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let scenario = "target = 'raft'\nlab = 'sim'\nseed = 1\nnodes = 3\nclients = 12\ntime = '4s'
+        rate = 100\nworkload.name = 'watch'\nnemesis = 'kill-one,isolate-leader'
+        subscribers = 6\nfuture_watches = true";
+    file(folder.path(), "scenario.toml", scenario);
+    typed(folder.path(), "run").exits_with(0);
+
+    let text = fs::read_to_string(folder.path().join("runs/latest/history.jsonl")).unwrap();
+    let events = text.lines().map(|line| line.parse::<Json>().unwrap());
+    let invokes = Vec::from_iter(events.filter(|event| event["type"] == "invoke"));
+    let mut has_advanced = false;
+    let mut has_begun_ahead = false;
+    for process in 0..6 {
+        let calls = Vec::from_iter(invokes.iter().filter(|call| call["process"] == process));
+        assert!(calls.len() > 5, "{process}");
+        for call in &calls {
+            assert_eq!(call["f"], "watch");
+            assert_eq!(call["key"], calls[0]["key"]);
+            assert_eq!(call["node"], format!("n{}", process % 3 + 1));
+        }
+        let starts = Vec::from_iter(calls.iter().map(|call| call["value"].as_u64().unwrap()));
+        assert!(starts.is_sorted(), "{starts:?}");
+        has_advanced |= starts.first() < starts.last();
+        has_begun_ahead |= starts[0] > 1_000;
+    }
+    assert!(has_advanced && has_begun_ahead);
+}

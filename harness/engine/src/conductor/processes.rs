@@ -6,7 +6,7 @@ use testimony_core::Call;
 
 use crate::chance::Chance;
 use crate::cluster::node::{NodeName, ProcessId};
-use crate::plan::Plan;
+use crate::plan::RunSpec;
 use crate::units::nanos::Nanos;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub(super) struct Processes {
     /// The home node of each slot, which its process usually asks.
     homes: Vec<NodeName>,
     roam: u32,
+    /// The first so many slots only watch or poll, and never leave their home nodes.
+    subscribers: usize,
     current: Vec<ProcessId>,
     open: BTreeMap<ProcessId, OpenCall>,
     /// The slots without an open call.
@@ -55,7 +57,7 @@ pub(super) struct Processes {
 }
 
 impl Processes {
-    pub(super) fn new(plan: &Plan) -> Self {
+    pub(super) fn new(plan: &RunSpec) -> Self {
         let slots = usize::try_from(plan.clients).expect("a checked number of clients");
         Processes {
             chance: Chance::new(plan.seed, "processes"),
@@ -64,6 +66,7 @@ impl Processes {
                 .map(|slot| plan.home(ProcessId(slot)))
                 .collect(),
             roam: plan.workload.roam,
+            subscribers: plan.subscribers() as usize,
             current: (0..u64::from(plan.clients)).map(ProcessId).collect(),
             open: BTreeMap::new(),
             idle: (0..slots).collect(),
@@ -108,12 +111,12 @@ impl Processes {
     /// Draws an idle process. It asks its home node or, now and then, any node. A process that
     /// stays with its node keeps asking a leader that the others have deposed.
     pub(super) fn pick(&mut self) -> Option<Caller> {
-        let slot = self.pick_slot()?;
+        let slot = self.pick_slot(0)?;
         let own = self.homes[slot].clone();
         let roams = self.chance.percent(self.roam);
         // Seeded runs depend on this draw, also when the process does not roam.
         let other = self.chance.index(self.nodes.len());
-        let node = if roams {
+        let node = if roams && slot >= self.subscribers {
             self.nodes[other].clone()
         } else {
             own
@@ -125,9 +128,14 @@ impl Processes {
         })
     }
 
-    /// Draws an idle process, as a caller of `node`.
+    /// Whether the caller only watches or polls.
+    pub(super) fn is_subscriber(&self, caller: &Caller) -> bool {
+        caller.slot < self.subscribers
+    }
+
+    /// Draws an idle process that is no subscriber, as a caller of `node`.
     pub(super) fn pick_for(&mut self, node: &NodeName) -> Option<Caller> {
-        let slot = self.pick_slot()?;
+        let slot = self.pick_slot(self.subscribers)?;
         Some(Caller {
             slot,
             process: self.current[slot],
@@ -135,12 +143,14 @@ impl Processes {
         })
     }
 
-    fn pick_slot(&mut self) -> Option<usize> {
-        let index = self.chance.index(self.idle.len());
+    /// Draws an idle slot from the `first` on.
+    fn pick_slot(&mut self, first: usize) -> Option<usize> {
+        let idle = &self.idle[self.idle.partition_point(|slot| *slot < first)..];
+        let index = self.chance.index(idle.len());
         if !self.any_idle() {
             return None;
         }
-        self.idle.get(index).copied()
+        idle.get(index).copied()
     }
 
     pub(super) fn begin(&mut self, caller: &Caller, call: &Call, now: Nanos, purpose: Purpose) {

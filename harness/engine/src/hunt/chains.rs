@@ -125,12 +125,17 @@ impl<'a> Chain<'a> {
     /// The triggers of a run whose episodes begin with a cut or a kill, or with one of its
     /// requests.
     pub(super) fn with_usual_start(self) -> Vec<Trigger> {
-        let faults = if self.starts_with_kill {
-            &self.kills
+        let faults = if fails_writes(self.run) {
+            // A failed write does its harm later: when its node restarts, or loses or gains the
+            // leadership. So the other episodes begin with kills as well as cuts.
+            let others = evenly(&self.cuts, &self.kills);
+            evenly(&others, &[Strike::FailWrites])
+        } else if self.starts_with_kill {
+            self.kills.clone()
         } else {
-            &self.cuts
+            self.cuts.clone()
         };
-        let strikes = evenly(faults, &self.requests);
+        let strikes = evenly(&faults, &self.requests);
         self.starting_with(strikes)
     }
 
@@ -308,7 +313,8 @@ impl<'a> Chain<'a> {
         self.run.range(minimum..=SPREAD * minimum)
     }
 
-    /// Draws the trigger that kills nodes at rare events, and restarts them after `downtime`.
+    /// Draws the trigger that kills nodes at rare events or fails their writes, and restarts them
+    /// after `downtime`.
     fn kill_at_rare_events(&mut self, times: u32, downtime: SpanRange) -> Trigger {
         const PERCENTS: &[u32] = &[0, 10, 10, 10, 20, 20];
         const PERCENT_MIN_WITHOUT_CUTS: u32 = 10;
@@ -318,13 +324,18 @@ impl<'a> Chain<'a> {
             percent = percent.max(PERCENT_MIN_WITHOUT_CUTS);
         }
 
+        let mut strikes = self.kills.clone();
+        if fails_writes(self.run) {
+            strikes.push(Strike::FailWrites);
+        }
+
         // Only a system that survives the death of all nodes may lose several at once.
         let survives_all = self.run.hunt.repertoire.max_down().is_none();
         Trigger {
             percent,
             duration: downtime,
             group: percent_if(survives_all, GROUP_PERCENTS, &mut self.chance),
-            ..self.rare_event_trigger(&self.kills, times)
+            ..self.rare_event_trigger(&strikes, times)
         }
     }
 
@@ -461,6 +472,10 @@ fn draw_suitable_cuts(run: &Run<'_>, chance: &mut Chance) -> Vec<Strike> {
         drawn.retain(|cut| matches!(cut, Strike::Isolate | Strike::Pause | Strike::Mute));
     }
     drawn
+}
+
+fn fails_writes(run: &Run<'_>) -> bool {
+    run.recipe.fails_writes && run.allows(Strike::FailWrites)
 }
 
 /// Whether faults may outlast their durations. A scenario that limits durations forbids that.

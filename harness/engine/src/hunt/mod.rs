@@ -253,12 +253,14 @@ impl Hunt {
 
     /// A rough classification of the run that the seed gives.
     pub fn style(&self, seed: u64) -> Style {
-        Style::nearest(Run::new(self, seed).recipe)
+        Style::nearest(Run::new(&self.with_timeouts_of(seed), seed).recipe)
     }
 
     /// What the run of a seed does, in a few words.
     pub fn describe(&self, seed: u64) -> String {
-        Run::new(self, seed).recipe.to_string()
+        Run::new(&self.with_timeouts_of(seed), seed)
+            .recipe
+            .to_string()
     }
 
     /// The run of a seed.
@@ -266,7 +268,9 @@ impl Hunt {
     /// # Errors
     /// If the scenario limits the times of faults, and no schedule fits into the seed's run.
     pub fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
-        Run::new(self, seed).scenario().map(Draft::from)
+        Run::new(&self.with_timeouts_of(seed), seed)
+            .scenario()
+            .map(Draft::from)
     }
 
     /// The run of a seed, drawn from the other kinds of faults. It may still have those of these

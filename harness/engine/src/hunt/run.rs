@@ -66,6 +66,12 @@ impl<'a> Run<'a> {
 
         let mut recipe = self.recipe;
         recipe.opening = opening;
+        // A backlog allows no appends. On real servers it has watches in their place, whose streams
+        // stay open while their node falls behind and gets a snapshot.
+        let is_real_backlog = opening == Opening::Backlog && !self.hunt.is_simulated();
+        if is_real_backlog && recipe.calls == CallMix::Appends {
+            recipe.calls = CallMix::Watches;
+        }
         recipe.calls = self.hunt.load.nearest(recipe.calls);
         recipe.fit_to_opening(|moment| self.can_strike_at(moment));
         self.recipe = recipe;
@@ -180,6 +186,7 @@ impl<'a> Run<'a> {
 
         self.lower_rate_between_faults(&mut scenario);
         if style.is_varied {
+            self.draw_subscribers(&mut scenario);
             self.draw_settings(&mut scenario);
         }
         self.draw_take_away(&mut scenario);

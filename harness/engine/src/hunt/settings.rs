@@ -1,13 +1,17 @@
 //! Draws the settings of one seed: those of the system, and those of the lab around it.
 
 mod majorities;
+mod subscribers;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use testimony_core::Model;
 
 use super::Hunt;
-use super::recipe::CallMix;
+use super::deck::Cards;
+use super::recipe::{CallMix, ROUND};
 use super::run::Run;
 use crate::chance::Chance;
 use crate::fault::FaultKind;
@@ -17,6 +21,11 @@ use crate::plan::{DrawRoom, RunSpec, Scenario, draw_keys, drawn_values};
 
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
+/// A server's other timers do not shrink with its election timeout, so they fire in another order
+/// under a short one. Some runs therefore keep the server's own.
+const HAS_OWN_TIMEOUTS: &[(bool, Cards)] = &[(true, Cards::new(3, 0)), (false, Cards::new(17, 20))];
+/// Such a run is long, so none is among this many first seeds of a round.
+const QUICK_SEEDS: u64 = 4;
 
 /// Where a target promises more or less than its faults say. A hunt draws nothing beyond that.
 #[derive(Clone, Debug, Default)]
@@ -33,6 +42,15 @@ pub struct Promises {
     /// The supported settings under which the target replaces its leader soonest.
     #[doc(hidden)]
     pub quick_failover: BTreeMap<String, String>,
+    /// The same settings as the server has them by default.
+    #[doc(hidden)]
+    pub own_timeouts: BTreeMap<String, String>,
+    /// How much longer a failover takes under `own_timeouts` than under `quick_failover`.
+    #[doc(hidden)]
+    pub own_failover_excess: Duration,
+    /// Whether the target takes a watch from a revision that does not exist yet.
+    #[doc(hidden)]
+    pub takes_future_watches: bool,
 }
 
 impl Hunt {
@@ -54,7 +72,21 @@ impl Hunt {
             });
         if has_own_times || self.usual.lab_kind().row().nodes != NodeSource::Started {
             self.promises.quick_failover.clear();
+            self.promises.own_timeouts.clear();
         }
+    }
+
+    /// The hunt that draws this seed's run: itself, or one with the server's own timeouts and the
+    /// longer failover that they give.
+    pub(super) fn with_timeouts_of(&self, seed: u64) -> Cow<'_, Hunt> {
+        let is_dealt = self.dealer(seed).deal(HAS_OWN_TIMEOUTS, "hunt timeouts");
+        if !is_dealt || seed % ROUND < QUICK_SEEDS || self.promises.own_timeouts.is_empty() {
+            return Cow::Borrowed(self);
+        }
+        let mut hunt = self.clone();
+        hunt.set_failover(self.failover() + self.promises.own_failover_excess);
+        hunt.promises.quick_failover = self.promises.own_timeouts.clone();
+        Cow::Owned(hunt)
     }
 
     /// Has the target elect as soon as it can. Faults last some failovers each, so more of them
@@ -130,7 +162,7 @@ impl Run<'_> {
 }
 
 /// Each key of the clients' load that a hunt may draw, with its value in this plan.
-fn load_in(plan: &RunSpec) -> [(&'static str, String); 7] {
+fn load_in(plan: &RunSpec) -> [(&'static str, String); 8] {
     let workload = &plan.workload;
     let weights = workload.mix.weights();
     let made = weights.iter().filter(|(_, weight)| *weight > 0);
@@ -139,6 +171,7 @@ fn load_in(plan: &RunSpec) -> [(&'static str, String); 7] {
     let updates_until = plan.keys().updates_until.map(crate::span::format);
     [
         ("clients", plan.clients.to_string()),
+        ("subscribers", plan.subscribers().to_string()),
         ("rate", plan.rate.to_string()),
         ("calm_rate", calm_rate.unwrap_or_default()),
         ("updates_until", updates_until.unwrap_or_default()),

@@ -20,6 +20,15 @@ pub(super) trait Generator:
         self.next(process, now)
     }
 
+    /// The next call of a subscriber. It has the same key as the process's last one, and begins
+    /// where that has ended, so that its client can keep one stream open.
+    fn next_of_subscriber(&mut self, process: ProcessId, now: Nanos) -> Call {
+        self.next(process, now)
+    }
+
+    /// From now on a subscriber may begin at a revision that does not exist yet.
+    fn allow_future_watches(&mut self) {}
+
     /// Accounts for a call that the plan lists, so that later generated calls are consistent with
     /// it. Returns `false` if `process` may not make the call now.
     fn adopt(&mut self, _process: ProcessId, _call: &Call) -> bool {

@@ -42,6 +42,8 @@ pub(crate) struct WorkloadRow {
     /// Whether a target must list the workload explicitly. Supporting its model is not enough if it
     /// calls more than a plain lock allows.
     pub(crate) must_be_listed: bool,
+    /// Whether a client may keep a watch or a subscription open from one call to the next.
+    pub(crate) has_subscribers: bool,
     /// The operations that the workload invokes.
     functions: &'static [Function],
     /// The operation that reveals the effects of the others.
@@ -75,6 +77,7 @@ const USUAL: WorkloadRow = WorkloadRow {
     model: Model::Kv,
     promise: None,
     must_be_listed: false,
+    has_subscribers: false,
     functions: &[],
     watch: &Read,
     keys_min: 1,
@@ -306,6 +309,7 @@ workloads! {
     ] {
         model: Model::Stream,
         promise: Some(Promise::Stream(None)),
+        has_subscribers: true,
         functions: &[Send, Poll, CommitOffset, CommittedOffset],
         defaults: |usual| WorkloadParams { keys: 4, operations_per_key: 100, ..usual },
         generator: |seed, params| Box::new(Streams::new(seed, params)),
@@ -346,6 +350,7 @@ workloads! {
     Watch = "watch" [read as "watch": 45, write: 30, remove: 12, cas as "batch": 13] {
         model: Model::Watch,
         promise: Some(Promise::Watch(None)),
+        has_subscribers: true,
         functions: &[Write, Remove, Batch, Watch],
         defaults: |usual| WorkloadParams { keys: 2, ..usual },
         generator: |seed, params| Box::new(Watchers::new(seed, params)),

@@ -221,6 +221,34 @@ fn leaders_are_deposed_at_their_answers_only_where_the_scenario_allows_an_isolat
 }
 
 #[test]
+fn writes_fail_before_kills_and_cuts_unless_the_scenario_rules_a_failing_disk_out() {
+    let runs_that_fail_writes = |scenario: &str| {
+        let mut target = target();
+        target.labs = Vec::from(["netns", "sim"].map(String::from));
+        target.beyond.insert(FaultKind::WriteFailure);
+        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let mut runs = 0;
+        for seed in 0..Hunt::ROUND {
+            let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
+            let plan = RunSpec::of(&plan);
+            let kinds = Vec::from_iter(plan.fault_kinds());
+            if kinds.contains(&FaultKind::WriteFailure) {
+                assert!(kinds.iter().any(|kind| *kind != FaultKind::WriteFailure));
+                runs += 1;
+            }
+        }
+        runs
+    };
+    assert!(runs_that_fail_writes("") >= 5);
+    assert_eq!(runs_that_fail_writes("lab = 'sim'"), 0);
+    assert_eq!(runs_that_fail_writes("nemesis = 'full-disk,kill-one'"), 0);
+    for kind in ["write-failure", "full-disk", "disk-failure"] {
+        let scenario = format!("nemesis.weights.{kind} = 0");
+        assert_eq!(runs_that_fail_writes(&scenario), 0, "{kind}");
+    }
+}
+
+#[test]
 fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
     let losing = |scenario: &str| {
         let mut target = target();

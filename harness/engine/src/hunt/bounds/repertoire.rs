@@ -186,7 +186,16 @@ fn requested_kinds(
     if user_settings.kinds.is_none() && kinds.contains(&FaultKind::KillAll) {
         kinds.insert(FaultKind::PowerLoss);
     }
-    kinds.retain(|kind| settings.weights.get(kind) != Some(&0));
+    // A system that stands a full disk has to stand failing writes, unless its scenario has
+    // switched a fault of the disk off.
+    let is_off = |kind| settings.weights.get(&kind) == Some(&0);
+    let stands_disk_errors = kinds.contains(&FaultKind::FullDisk)
+        && !is_off(FaultKind::FullDisk)
+        && !is_off(FaultKind::DiskFailure);
+    if user_settings.kinds.is_none() && stands_disk_errors {
+        kinds.insert(FaultKind::WriteFailure);
+    }
+    kinds.retain(|kind| !is_off(*kind));
     kinds
 }
 

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use crate::hunt::chains::{Chain, DiskCallPercents};
-use crate::hunt::recipe::StrikeAt;
+use crate::hunt::recipe::{CallMix, StrikeAt};
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
 use crate::plan::draft::NemesisDraft;
@@ -87,11 +87,16 @@ fn later_episodes(run: &Run<'_>, chain: &mut Chain<'_>) -> Trigger {
 }
 
 /// The fault that keeps the node away. A dead node costs no time, but the syncs of its restart
-/// would use up the triggers on disk calls that are meant for its catching up.
+/// would use up the triggers on disk calls that are meant for its catching up. Its death would also
+/// end the watches that are open on it.
 fn strike(run: &Run<'_>) -> Option<Strike> {
-    let preferred = match run.recipe.moment {
-        StrikeAt::DiskCall => [Strike::Isolate, Strike::Pause, Strike::Kill],
-        _ => [Strike::Kill, Strike::Isolate, Strike::Pause],
+    let watches =
+        run.recipe.calls == CallMix::Watches || run.hunt.usual.workload.name.row().has_subscribers;
+    let has_open_watches = watches && !run.hunt.is_simulated();
+    let preferred = if run.recipe.moment == StrikeAt::DiskCall || has_open_watches {
+        [Strike::Isolate, Strike::Pause, Strike::Kill]
+    } else {
+        [Strike::Kill, Strike::Isolate, Strike::Pause]
     };
     let millis = updates(run).saturating_mul(1_000) / u64::from(RATE);
     let needed = Duration::from_millis(millis).min(TIME_AWAY.max);

@@ -133,6 +133,21 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
             (is_set && !spec.workload.name.is_transactional()).then(|| unused::workload(spec))
         },
     }
+    /// how many clients of the workloads `watch` and `stream` only [watch or
+    /// poll](watches.md#watches-that-stay-open), each at one node and from where it stopped. At
+    /// least one client is left for the other calls
+    "subscribers": Integer = "6", default "0" {
+        overlay: replace!(subscribers),
+        ignored_by_workload: |spec| {
+            let is_set = spec.keys.subscribers > Some(0);
+            (is_set && !spec.workload.name.row().has_subscribers).then(|| unused::workload(spec))
+        },
+    }
+    /// whether the system takes a watch from a revision that does not exist yet. Half of the
+    /// `subscribers` then begin at one
+    "future_watches": Boolean = "true", default "false" {
+        overlay: replace!(future_watches),
+    }
     /// written by `shrink`: the run [needs its faults, but only one completed
     /// call](../how-it-works/fixing-rules.md#a-shrunk-plan-passes-once-the-bug-is-fixed)
     "shrunk": Boolean = "true", default "false" {

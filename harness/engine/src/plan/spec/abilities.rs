@@ -48,6 +48,16 @@ impl RunSpec {
         (way != TakeAway::Off && self.can_take_away()).then_some(way)
     }
 
+    /// How many clients only watch or poll. They are the first ones.
+    #[doc(hidden)]
+    pub fn subscribers(&self) -> u32 {
+        if self.script.is_some() || !self.workload.name.row().has_subscribers {
+            return 0;
+        }
+        let wanted = self.keys.subscribers.unwrap_or(0);
+        wanted.min(self.clients.saturating_sub(1))
+    }
+
     /// The same plan without `findings.take_away`.
     pub(in crate::plan) fn without_take_away(&self) -> Plan {
         let mut spec = self.clone();

@@ -52,6 +52,10 @@ pub struct ScenarioKeys {
     pub calm_rate: Option<u32>,
     /// The most accesses to keys that a drawn transaction makes.
     pub max_txn_length: Option<u32>,
+    /// How many clients only watch or poll, each at one node and from where it stopped.
+    pub subscribers: Option<u32>,
+    /// Whether a subscriber may begin its watch at a revision that does not exist yet.
+    pub future_watches: Option<bool>,
     /// The bytes to which each written value is padded on its way to a real server.
     pub value_size: Option<u32>,
     /// Whether a kill also hits the processes that a server has started. It does by default.

@@ -82,7 +82,9 @@ impl RunSpec {
     pub fn generator(&self) -> Workload {
         match self.declared_operations() {
             Some(operations) => Workload::declared(self.seed, &self.workload, operations),
-            None => Workload::new(self.seed, &self.workload).limited(self.keys.max_txn_length),
+            None => Workload::new(self.seed, &self.workload)
+                .limited(self.keys.max_txn_length)
+                .watching_ahead(self.keys.future_watches == Some(true)),
         }
     }
 

@@ -19,6 +19,8 @@ pub(in crate::workload) struct Streams {
     live: Vec<LiveStream>,
     /// Every stream that was sent to.
     touched: Vec<Value>,
+    /// Whether subscribers poll the first of the live streams, which is then never retired.
+    has_subscribers: bool,
     streams_made: u32,
     messages_made: i64,
 }
@@ -50,6 +52,7 @@ impl Streams {
             chance: Chance::new(seed, "streams"),
             live: Vec::new(),
             touched: Vec::new(),
+            has_subscribers: false,
             streams_made: 0,
             messages_made: 0,
         };
@@ -65,15 +68,9 @@ impl Streams {
             cursors: BTreeMap::new(),
         }
     }
-}
 
-impl Generator for Streams {
-    fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
-        let f = Function::from_name(self.params.draw(&mut self.chance));
-        let slot = self.chance.index(self.live.len());
-        if self.live[slot].sends >= self.params.operations_per_key {
-            self.live[slot] = self.fresh();
-        }
+    /// The call of `f` on the live stream in this slot, or the nearest one that makes sense there.
+    fn call(&mut self, f: Function, slot: usize, process: ProcessId) -> Call {
         let stream = &mut self.live[slot];
         let cursor = stream.cursors.get(&process).copied();
         let (f, value) = match (f, cursor) {
@@ -92,6 +89,23 @@ impl Generator for Streams {
             _ => (Function::Poll, Some(cursor.unwrap_or(0))),
         };
         keyed(f, &stream.key, value.map(Value::Int))
+    }
+}
+
+impl Generator for Streams {
+    fn next(&mut self, process: ProcessId, _now: Nanos) -> Call {
+        let f = Function::from_name(self.params.draw(&mut self.chance));
+        let slot = self.chance.index(self.live.len());
+        let is_subscribed = self.has_subscribers && slot == 0;
+        if self.live[slot].sends >= self.params.operations_per_key && !is_subscribed {
+            self.live[slot] = self.fresh();
+        }
+        self.call(f, slot, process)
+    }
+
+    fn next_of_subscriber(&mut self, process: ProcessId, _now: Nanos) -> Call {
+        self.has_subscribers = true;
+        self.call(Function::Poll, 0, process)
     }
 
     /// Accepts a listed call: keeps later messages unique, and adds the stream of a send to the

@@ -1,9 +1,10 @@
 //! Draws the operations of `watch`: updates under a few prefixes, and watches of those prefixes.
 //!
 //! Every watch names its first revision and ends with its answer, so each call resumes the one
-//! before it, perhaps at another node.
+//! before it, perhaps at another node. A subscriber resumes the same watch all through the run.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use testimony_core::{Answer, Call, Ending, Function, Value};
 
@@ -19,6 +20,12 @@ const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 /// such watches meet the edge of a compaction.
 const REWINDS: u32 = 5;
 const REWIND_MAX: u64 = 200;
+/// The percentage of subscribers that begin at a future revision, if they may.
+const FUTURE_PERCENT: u32 = 50;
+/// How far ahead they begin. Some are reached soon, and some are ahead of every snapshot.
+const AHEAD: RangeInclusive<u64> = 10..=1_000_000;
+/// Every key begins with this.
+const ROOT: &str = "w";
 
 #[derive(Clone, Debug)]
 pub(in crate::workload) struct Watchers {
@@ -27,13 +34,16 @@ pub(in crate::workload) struct Watchers {
     prefixes: Vec<Value>,
     /// The revision at which each process resumes each prefix.
     cursors: BTreeMap<(ProcessId, Value), u64>,
+    /// The prefix that each subscriber watches.
+    subscriptions: BTreeMap<ProcessId, Value>,
+    may_watch_ahead: bool,
     /// The highest revision that was acknowledged.
     newest: u64,
     values_made: i64,
 }
 
 fn prefix(number: usize) -> String {
-    format!("w{}/", number + 1)
+    format!("{ROOT}{}/", number + 1)
 }
 
 impl Watchers {
@@ -44,6 +54,8 @@ impl Watchers {
             chance: Chance::new(seed, "watchers"),
             prefixes: prefixes.collect(),
             cursors: BTreeMap::new(),
+            subscriptions: BTreeMap::new(),
+            may_watch_ahead: false,
             newest: 0,
             values_made: 0,
         }
@@ -73,6 +85,22 @@ impl Watchers {
         }
         keyed(Function::Watch, prefix, Some((*cursor).into()))
     }
+
+    /// Draws what a new subscriber watches, and from which revision. A server often keeps the
+    /// watches of one key apart from those of a range.
+    fn subscribe(&mut self, process: ProcessId) {
+        let prefix = match self.chance.below(4) {
+            0 => Value::str(&self.key()),
+            1 => Value::str(ROOT),
+            _ => self.prefixes[self.chance.index(self.prefixes.len())].clone(),
+        };
+        let mut first = self.newest.max(1);
+        if self.may_watch_ahead && self.chance.percent(FUTURE_PERCENT) {
+            first = first.saturating_add(self.chance.log_uniform_in(AHEAD));
+        }
+        self.cursors.insert((process, prefix.clone()), first);
+        self.subscriptions.insert(process, prefix);
+    }
 }
 
 impl Generator for Watchers {
@@ -93,6 +121,19 @@ impl Generator for Watchers {
                 keyed(f, &Value::str(&self.key()), value)
             }
         }
+    }
+
+    fn next_of_subscriber(&mut self, process: ProcessId, _now: Nanos) -> Call {
+        if !self.subscriptions.contains_key(&process) {
+            self.subscribe(process);
+        }
+        let prefix = &self.subscriptions[&process];
+        let cursor = self.cursors[&(process, prefix.clone())];
+        keyed(Function::Watch, prefix, Some(cursor.into()))
+    }
+
+    fn allow_future_watches(&mut self) {
+        self.may_watch_ahead = true;
     }
 
     fn cheapest_update(&mut self, process: ProcessId, now: Nanos) -> Call {

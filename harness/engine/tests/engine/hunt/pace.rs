@@ -224,6 +224,50 @@ fn watches_and_transactions_meet_a_backlog() {
 }
 
 #[test]
+fn some_runs_keep_the_servers_own_timeouts_and_have_longer_faults() {
+    let mut hunt = virtual_hunt("");
+    let mut promises = Promises::default();
+    promises.quick_failover = [("election".into(), "250".into())].into();
+    promises.own_timeouts = [("election".into(), "1000".into())].into();
+    promises.own_failover_excess = Duration::from_secs(5);
+    hunt.set_promises(promises);
+
+    let mut own = 0;
+    for seed in 0..Hunt::ROUND {
+        let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
+        if plan.settings["election"] == "1000" {
+            own += 1;
+            let spec = RunSpec::of(&plan);
+            let has_faults = spec.fault_kinds().next().is_some();
+            assert!(seed >= 4, "the first seeds are quick");
+            assert!(!has_faults || spec.longest_fault().as_secs() >= 2, "{seed}");
+        }
+    }
+    assert!((3..=6).contains(&own), "{own}");
+}
+
+#[test]
+fn a_run_of_watches_has_subscribers_on_every_node() {
+    let hunt = virtual_hunt("");
+    let mut with_watches = 0;
+    for seed in 0..2 * Hunt::ROUND {
+        let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
+        let subscribers = RunSpec::of(&plan).keys().subscribers;
+        match plan.workload.name.name() {
+            "watch" => with_watches += 1,
+            "stream" => {}
+            _ => {
+                assert_eq!(subscribers, None, "{seed}");
+                continue;
+            }
+        }
+        assert_eq!(subscribers, Some(2 * plan.nodes), "{seed}");
+        assert!(plan.clients > 2 * plan.nodes, "{seed}");
+    }
+    assert!(with_watches >= 5, "{with_watches}");
+}
+
+#[test]
 fn a_target_elects_quickly_unless_the_scenario_has_times_of_its_own() {
     for (scenario, election) in [
         ("", "250"),

@@ -36,6 +36,7 @@ fn hunt(scenario: &str) -> Hunt {
     target.labs = Vec::from(["process", "sim", "netns", "virtual"].map(String::from));
     target.models.extend([Model::Txn, Model::Watch]);
     target.beyond.extend(FaultKind::of_power());
+    target.beyond.insert(FaultKind::WriteFailure);
     target.leaderless = draft.mode.is_some();
     let mut hunt = Hunt::new(draft, target, Choices::new()).expect(scenario);
     let mut promises = Promises::default();

@@ -4,8 +4,7 @@ use std::path::PathBuf;
 
 use testimony_engine::{Draft, LabKind, NodeSource, RunSpec, TargetInfo};
 use testimony_sim::Simulator;
-use testimony_systems::bundled::promises;
-use testimony_systems::{quick_failover, setting_choices, targets};
+use testimony_systems::{hunt_promises, setting_choices, targets};
 
 use crate::campaign::subject::Variety;
 use crate::commands::args::HuntArguments;
@@ -143,8 +142,7 @@ impl<'a> LabChoice<'a> {
         }
 
         let choices = setting_choices(&info);
-        let mut promises = promises(&info);
-        promises.quick_failover = quick_failover(&info);
+        let promises = hunt_promises(&info);
         let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
         setup.set_promises(promises);
         Ok(setup)
