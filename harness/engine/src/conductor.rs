@@ -449,6 +449,10 @@ impl Conductor {
     /// Reports a finished call to the summary, the monitor and the control of the call rate.
     fn record_call_statistics(&mut self, process: ProcessId, request: &OpenCall, outcome: &Ending) {
         tally::ended(&mut self.summary, &request.call, outcome);
+        // A silent stream gives an empty answer, which says nothing about its node.
+        if request.purpose == Purpose::Subscription {
+            return;
+        }
         self.monitor_call(process, request, outcome);
         let latency = self.now.since(request.invoked_at);
         self.lower_rate.note_call(outcome, latency);
@@ -480,6 +484,7 @@ impl Conductor {
                     self.note_completed(&request.call);
                 }
             }
+            Purpose::Subscription => self.workload.observe(process, &request.call, outcome),
             Purpose::FinalRead(index) => {
                 if let Some(reads) = &mut self.final_reads {
                     reads.end(index, outcome, self.now, &self.workload);
@@ -554,7 +559,7 @@ impl Conductor {
             &mut chance,
             begin,
         );
-        self.insist_on_answers(reads.taking_turns(self.real_time.is_some()))
+        self.insist_on_answers(reads.on_real_servers(self.real_time.is_some()))
     }
 
     fn finish(&mut self) -> Vec<Command> {
@@ -574,12 +579,13 @@ impl Conductor {
             && let Some(caller) = self.pick()
         {
             self.pace_call();
-            let call = if self.processes.is_subscriber(&caller) {
-                self.workload.next_of_subscriber(caller.process, self.now)
+            if self.processes.is_subscriber(&caller) {
+                let call = self.workload.next_of_subscriber(caller.process, self.now);
+                commands.push(self.invoke(&caller, call, Purpose::Subscription));
             } else {
-                self.draw_call(caller.process)
-            };
-            commands.push(self.invoke(&caller, call, Purpose::Work));
+                let call = self.draw_call(caller.process);
+                commands.push(self.invoke(&caller, call, Purpose::Work));
+            }
         }
     }
 

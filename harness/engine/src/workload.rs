@@ -131,4 +131,9 @@ impl Workload {
     pub(crate) fn reads_on(&self, shown: u64, answer: &Answer) -> Option<u64> {
         self.0.reads_on(shown, answer)
     }
+
+    /// Whether a key's final read has yet to show an acknowledged update.
+    pub(crate) fn has_more(&self, key: &Value, shown: u64) -> bool {
+        self.0.has_more(key, shown)
+    }
 }

@@ -74,3 +74,37 @@ fn repeatable_read_of_postgres_shows_write_skew_without_faults() {
         assert_eq!(verdict["levels"]["strong-snapshot-isolation"], "holds");
     }
 }
+
+#[test]
+fn the_subscribers_of_etcd_and_nats_receive_what_the_others_send() {
+    for (target, workload, f) in [
+        ("etcd", "watch", "watch"),
+        ("nats:leader", "stream", "poll"),
+    ] {
+        if !has_lab("netns") {
+            return;
+        }
+        let folder = tempfile::tempdir().expect("a temporary folder");
+        let scenario = format!(
+            "target = '{target}'\nseed = 1\ntime = '6s'\nrate = 40\nnemesis = 'none'
+            workload.name = '{workload}'\nsubscribers = 3"
+        );
+        crate::program::file(folder.path(), "scenario.toml", scenario);
+        let answer = typed(folder.path(), "run");
+        if answer.stderr.contains("is not installed") {
+            let system = target.split(':').next().unwrap_or(target);
+            skip_without(system, answer.stderr.trim());
+            continue;
+        }
+        answer.exits_with(0);
+
+        let history = crate::program::text_of(folder.path(), "runs/latest/history.jsonl");
+        let events = Vec::from_iter(history.lines().map(|line| line.parse::<Value>().unwrap()));
+        for process in 0..3 {
+            let has_received = events.iter().any(|event| {
+                event["process"] == process && event["f"] == f && event["result"][0].is_array()
+            });
+            assert!(has_received, "{target}, process {process}");
+        }
+    }
+}

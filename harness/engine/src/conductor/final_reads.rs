@@ -20,6 +20,9 @@ use crate::workload::Workload;
 /// How long a read that was not completed waits before it is tried again, at first and at most.
 const RETRY_FIRST: Duration = Duration::from_millis(50);
 const RETRY_MAX: Duration = Duration::from_millis(800);
+/// How often a real server may answer with nothing before a read ends short of an acknowledged
+/// update. A watch from far in the past can take longer than one call to deliver its first events.
+const EMPTY_ANSWERS_MAX: u32 = 4;
 
 /// One key to be read, asking one node first.
 #[derive(Clone, Debug)]
@@ -32,6 +35,8 @@ struct FinalRead {
     is_pinned: bool,
     state: ReadState,
     pause: Duration,
+    /// How many answers in a row have brought the read no further.
+    empty_answers: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,7 +53,7 @@ pub(super) struct FinalReads {
     calls: u64,
     nodes: Vec<NodeName>,
     reads: Vec<FinalRead>,
-    takes_turns: bool,
+    is_real: bool,
     /// The nodes that must retry each key that they have failed to read, even if another node has
     /// read it.
     readers: BTreeSet<NodeName>,
@@ -76,24 +81,22 @@ impl FinalReads {
                 is_pinned: is_everywhere,
                 state: ReadState::Waiting(now),
                 pause: RETRY_FIRST,
+                empty_answers: 0,
             }));
         }
         FinalReads {
             calls: 0,
             nodes: nodes.to_vec(),
             reads,
-            takes_turns: false,
+            is_real: false,
             readers: BTreeSet::new(),
         }
     }
 
-    /// Whether the read that has waited longest comes next. Otherwise a few keys whose reads time
-    /// out can occupy every client, and the keys after them are never tried.
-    pub(super) fn taking_turns(self, takes_turns: bool) -> Self {
-        FinalReads {
-            takes_turns,
-            ..self
-        }
+    /// On real servers the read that has waited longest comes next. Otherwise a few keys whose
+    /// reads time out can occupy every client, and the keys after them are never tried.
+    pub(super) fn on_real_servers(self, is_real: bool) -> Self {
+        FinalReads { is_real, ..self }
     }
 
     /// Adds a read of each key at every node of `readers` at which it has `failed`. That node
@@ -126,7 +129,7 @@ impl FinalReads {
             _ => None,
         };
         let mut ready = self.reads.iter().enumerate().filter_map(ready);
-        let (_, index) = if self.takes_turns {
+        let (_, index) = if self.is_real {
             ready.min()?
         } else {
             ready.next()?
@@ -161,6 +164,14 @@ impl FinalReads {
         match workload.reads_on(read.shown, answer) {
             Some(next) => {
                 read.shown = next;
+                read.empty_answers = 0;
+                read.state = ReadState::Waiting(now);
+            }
+            None if self.is_real
+                && read.empty_answers < EMPTY_ANSWERS_MAX
+                && workload.has_more(&read.key, read.shown) =>
+            {
+                read.empty_answers += 1;
                 read.state = ReadState::Waiting(now);
             }
             None => read.state = ReadState::Completed,

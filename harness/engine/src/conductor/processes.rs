@@ -15,6 +15,8 @@ pub(super) enum Purpose {
     Work,
     /// The call is the final read with this index.
     FinalRead(usize),
+    /// The call reads on in a subscriber's stream.
+    Subscription,
 }
 
 /// A call under way.

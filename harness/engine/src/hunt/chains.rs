@@ -474,8 +474,10 @@ fn draw_suitable_cuts(run: &Run<'_>, chance: &mut Chance) -> Vec<Strike> {
     drawn
 }
 
+/// Whether the run's triggers fail writes. Every second run of an opening does, from its first on,
+/// so that a short hunt has one.
 fn fails_writes(run: &Run<'_>) -> bool {
-    run.recipe.fails_writes && run.allows(Strike::FailWrites)
+    run.recipe.opening_card.is_multiple_of(2) && run.allows(Strike::FailWrites)
 }
 
 /// Whether faults may outlast their durations. A scenario that limits durations forbids that.

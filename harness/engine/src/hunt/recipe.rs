@@ -74,7 +74,6 @@ const IS_DENSE: &[(bool, Cards)] = &[(true, Cards::new(0, 7)), (false, Cards::ne
 const IS_STEADY: &[(bool, Cards)] = &[(true, Cards::new(2, 20)), (false, Cards::new(18, 0))];
 const CATCHES_UP: &[(bool, Cards)] = &[(true, Cards::new(10, 7)), (false, Cards::new(10, 13))];
 const HOLDS: &[(bool, Cards)] = &[(true, Cards::new(0, 8)), (false, Cards::new(20, 12))];
-const FAILS_WRITES: &[(bool, Cards)] = &[(true, Cards::new(8, 0)), (false, Cards::new(12, 20))];
 
 /// The choices of one run. It displays as a few words for a list of runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,8 +92,6 @@ pub(super) struct RunRecipe {
     pub(super) is_steady: bool,
     /// Whether triggered faults now and then stay until a connected majority has served.
     pub(super) holds: bool,
-    /// Whether half of the episodes of triggered faults begin with failing writes.
-    pub(super) fails_writes: bool,
 }
 
 impl RunRecipe {
@@ -113,7 +110,6 @@ impl RunRecipe {
             calls: dealer.deal(CALLS, "hunt calls"),
             catches_up: dealer.deal(CATCHES_UP, "hunt calm"),
             holds: dealer.deal(HOLDS, "hunt holds"),
-            fails_writes: dealer.deal(FAILS_WRITES, "hunt writes"),
             is_dense,
             is_steady: dealer.deal(IS_STEADY, "hunt steady"),
             length: if is_dense {

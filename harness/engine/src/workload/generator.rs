@@ -61,6 +61,11 @@ pub(super) trait Generator:
     fn reads_on(&self, _shown: u64, _answer: &Answer) -> Option<u64> {
         None
     }
+
+    /// Whether an acknowledged update of the key lies at or behind this position of its final read.
+    fn has_more(&self, _key: &Value, _shown: u64) -> bool {
+        false
+    }
 }
 
 /// Lets a boxed generator be cloned.

@@ -39,6 +39,8 @@ pub(in crate::workload) struct Watchers {
     may_watch_ahead: bool,
     /// The highest revision that was acknowledged.
     newest: u64,
+    /// The same for each prefix.
+    newest_under: BTreeMap<Value, u64>,
     values_made: i64,
 }
 
@@ -57,6 +59,7 @@ impl Watchers {
             subscriptions: BTreeMap::new(),
             may_watch_ahead: false,
             newest: 0,
+            newest_under: BTreeMap::new(),
             values_made: 0,
         }
     }
@@ -84,6 +87,22 @@ impl Watchers {
             *cursor = past;
         }
         keyed(Function::Watch, prefix, Some((*cursor).into()))
+    }
+
+    fn note_update(&mut self, call: &Call, revision: u64) {
+        self.newest = self.newest.max(revision);
+        let keys: Vec<&str> = match (&call.key, &call.value) {
+            (Some(Value::Str(key)), _) => vec![key],
+            (_, Some(Value::Map(changes))) => changes.iter().map(|(key, _)| &**key).collect(),
+            _ => Vec::new(),
+        };
+        for key in keys {
+            if let Some(end) = key.find('/') {
+                let newest = self.newest_under.entry(Value::str(&key[..=end]));
+                let newest = newest.or_default();
+                *newest = revision.max(*newest);
+            }
+        }
     }
 
     /// Draws what a new subscriber watches, and from which revision. A server often keeps the
@@ -159,7 +178,7 @@ impl Generator for Watchers {
                 self.cursors
                     .extend(next.map(|next| ((process, prefix.clone()), next)));
             }
-            _ => self.newest = self.newest.max(number(&answer.result)),
+            _ => self.note_update(call, number(&answer.result)),
         }
     }
 
@@ -169,6 +188,11 @@ impl Generator for Watchers {
 
     fn final_read(&self, prefix: &Value, from: u64) -> Call {
         keyed(Function::Watch, prefix, Some(from.max(1).into()))
+    }
+
+    fn has_more(&self, prefix: &Value, from: u64) -> bool {
+        let newest = self.newest_under.get(prefix);
+        newest.is_some_and(|newest| *newest >= from.max(1))
     }
 
     /// A watch resumes after its last event or bookmark, or at the oldest revision that a

@@ -168,12 +168,20 @@ impl Spawner {
         Ok(Some(path))
     }
 
-    /// Starts a program whose assertions the run reads.
+    /// Starts a program whose assertions the run reads, unless its own environment sets the SDK's
+    /// variable to nothing.
     pub(crate) async fn start_asserting(&self, mut start: Start) -> io::Result<Started> {
         let file = self.assertion_file(start.stderr.parent().unwrap_or(&start.stderr))?;
-        start
-            .env
-            .extend(file.map(|path| (assertion_files::VARIABLE.into(), path.into())));
+        let mut variables = start.env.iter();
+        let is_switched_off =
+            variables.any(|(name, value)| name == assertion_files::VARIABLE && value.is_empty());
+        if let Some(path) = file
+            && !is_switched_off
+        {
+            start
+                .env
+                .extend([(assertion_files::VARIABLE.into(), path.into())]);
+        }
         self.start(start).await
     }
 
