@@ -6,45 +6,23 @@
 //! strikes rarely gives both. Times are in thousandths of the time that the cluster takes to
 //! replace a leader. A run takes one entry of each list of percentages.
 
+mod strikes;
+
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use super::dimensions::Overlap;
 use super::recipe::StrikeAt;
 use super::run::Run;
 use crate::chance::Chance;
 use crate::trigger::{Awaited, CallPattern, DiskCall, EventPattern, Strike, Trigger};
 use crate::units::span::SpanRange;
+use strikes::Strikes;
 
-/// The network faults and pauses that a trigger can inject, each with the weights that a seed may
-/// give it.
-const CUTS: [(Strike, &[usize]); 9] = [
-    (Strike::Isolate, &[4]),
-    (Strike::Pause, &[0, 2]),
-    (Strike::Mute, &[0, 2]),
-    (Strike::Deafen, &[0, 0, 0, 1]),
-    (Strike::CutPair, &[0, 0, 2]),
-    (Strike::CutOneWay, &[0, 0, 0, 1]),
-    (Strike::Split, &[0, 2]),
-    (Strike::Delay, &[0, 2, 4]),
-    (Strike::Duplicate, &[0, 0, 2]),
-];
-/// The percentage of runs whose kills are power losses, which alone show `write-without-sync`.
-const POWER_LOSS_PERCENT: u32 = 50;
-/// The percentage of runs in which some kills hit all nodes, as `ack-before-fsync` needs.
-const KILL_ALL_PERCENT: u32 = 33;
 /// The percentage of runs whose episodes begin with a kill, and not with a cut.
 const STARTS_WITH_KILL_PERCENT: u32 = 20;
 /// The length of a strike, unless its trigger has another. It is long enough to depose a leader.
 const DURATION: RangeInclusive<u64> = 1_000..=4_000;
-/// The cuts that a run adds if it holds its faults. A heal cures most stalls, and most of those
-/// need a bare majority, or a node that is heard and hears nothing.
-const LASTING_CUTS: [Strike; 5] = [
-    Strike::Split,
-    Strike::Deafen,
-    Strike::Deafen,
-    Strike::CutOneWay,
-    Strike::CutPair,
-];
 const HOLD_PERCENTS: &[u32] = &[15, 30, 60];
 /// The percentages of faults at rare events that hit several nodes at once.
 const GROUP_PERCENTS: &[u32] = &[0, 0, 30];
@@ -91,15 +69,14 @@ impl<'a> Chain<'a> {
     ) -> Self {
         // Use a random generator of its own, so that the run's other draws do not affect these.
         let mut chance = run.chance("hunt chains");
-        let mut cuts = draw_suitable_cuts(run, &mut chance);
-        let kills = draw_kills(|fault| run.allows(*fault), &mut chance);
+        let holds = may_hold_faults(run);
+        let Strikes { cuts, kills } = Strikes::draw(run, holds, &mut chance);
 
         // Undoing a fault cures most stalls. To expose those, some runs leave the faults in place
-        // after `hold_percent` of their strikes, and add the cuts that most stalls need.
+        // after `hold_percent` of their strikes.
         let mut hold_percent = 0;
-        if may_hold_faults(run) {
+        if holds {
             hold_percent = chance.one_of(HOLD_PERCENTS);
-            cuts.extend(LASTING_CUTS.into_iter().filter(|cut| run.allows(*cut)));
         }
 
         let requests = draw_requests(&mut chance);
@@ -164,6 +141,11 @@ impl<'a> Chain<'a> {
             StrikeAt::Never => {}
         }
         triggers.retain(|trigger| !trigger.strike.is_empty() && trigger.percent > 0);
+        if let Some(lengths) = run.fault_lengths() {
+            for trigger in &mut triggers {
+                trigger.duration = lengths;
+            }
+        }
         let bounds = &run.hunt.bounds;
         bounds.fit_triggers(&mut triggers, &mut run.chance("hunt bounds"));
         triggers
@@ -196,6 +178,10 @@ impl<'a> Chain<'a> {
         /// Under a `calm_rate` the calls begin when a fault is announced, and this delay lets the
         /// fault meet them.
         const TIME_FOR_CALLS: SpanRange = SpanRange::millis(1, 20);
+        /// Faults that come one at a time follow each other after this calm, as soon as the cluster
+        /// serves. Each hits the leader, after another delay.
+        const CALM_OF_A_SERIES: RangeInclusive<u64> = 50..=500;
+        const AFTER_OF_A_SERIES: RangeInclusive<u64> = 0..=100;
 
         let calm_time = self.draw_calm_time();
         let time_limit = self.draw_episode_limit();
@@ -206,7 +192,12 @@ impl<'a> Chain<'a> {
             awaits: self.awaited_recovery(time_limit),
             ..self.trigger(EventPattern::Calm(calm_time), faults)
         };
-        if !self.run.recipe.is_steady {
+        if self.run.recipe.dimensions.overlap == Overlap::None {
+            trigger.on = EventPattern::Calm(self.draw_time(CALM_OF_A_SERIES));
+            trigger.percent = 100;
+            trigger.peer = 0;
+            trigger.after = self.run.range(AFTER_OF_A_SERIES);
+        } else if !self.run.recipe.is_steady {
             trigger.after = TIME_FOR_CALLS;
         }
         trigger
@@ -290,7 +281,8 @@ impl<'a> Chain<'a> {
         const SHORTEST_DOWNTIME: RangeInclusive<u64> = 80..=600;
         const SHORTEST_CUT: RangeInclusive<u64> = 800..=3_000;
 
-        let is_brief = self.chance.percent(self.short_episode_percent);
+        let overlaps_fully = self.run.recipe.dimensions.overlap == Overlap::Full;
+        let is_brief = self.chance.percent(self.short_episode_percent) && !overlaps_fully;
         let possible_times = if is_brief { BRIEF_TIMES } else { LONG_TIMES };
         let times = self.chance.log_uniform_u32_in(possible_times);
         let downtime = self.draw_duration_range(SHORTEST_DOWNTIME);
@@ -300,6 +292,9 @@ impl<'a> Chain<'a> {
         let mut cut = self.cut_at_rare_events(times, cut_time);
         if is_brief {
             cut.percent *= BRIEF_CUT_FACTOR;
+        }
+        if overlaps_fully {
+            cut.moves = 0;
         }
         [kill, cut, self.request_at_rare_events(times)]
     }
@@ -440,7 +435,8 @@ impl<'a> Chain<'a> {
         /// The percentage of runs that fail calls, as `postgres-fsync` needs.
         const FAIL_CALL_PERCENT: u32 = 50;
 
-        if self.run.allows(Strike::FailCall) && self.chance.percent(FAIL_CALL_PERCENT) {
+        let may_fail_calls = self.run.allows(Strike::FailCall);
+        if may_fail_calls && (self.chance.percent(FAIL_CALL_PERCENT) || self.kills.is_empty()) {
             vec![Strike::FailCall]
         } else {
             self.kills.clone()
@@ -465,19 +461,12 @@ impl<'a> Chain<'a> {
     }
 }
 
-/// Draws the network faults and pauses that suit the events at which the run injects them.
-fn draw_suitable_cuts(run: &Run<'_>, chance: &mut Chance) -> Vec<Strike> {
-    let mut drawn = cuts(|cut| run.allows(*cut), chance);
-    if run.recipe.moment == StrikeAt::Service {
-        drawn.retain(|cut| matches!(cut, Strike::Isolate | Strike::Pause | Strike::Mute));
-    }
-    drawn
-}
-
 /// Whether the run's triggers fail writes. Every second run of an opening does, from its first on,
 /// so that a short hunt has one.
 fn fails_writes(run: &Run<'_>) -> bool {
-    run.recipe.opening_card.is_multiple_of(2) && run.allows(Strike::FailWrites)
+    let recipe = run.recipe;
+    let is_due = recipe.opening_card.is_multiple_of(2) && !recipe.dimensions.is_narrow();
+    is_due && run.allows(Strike::FailWrites)
 }
 
 /// Whether faults may outlast their durations. A scenario that limits durations forbids that.
@@ -497,35 +486,4 @@ fn percent_if(is_allowed: bool, percentages: &[u32], chance: &mut Chance) -> u32
 fn evenly(first: &[Strike], second: &[Strike]) -> Vec<Strike> {
     let copies = (first.len() / second.len().max(1)).max(1);
     [first, &second.repeat(copies)].concat()
-}
-
-/// Draws weights for the allowed network faults and pauses, and lists each as often as its weight.
-/// If that leaves none, it lists each allowed one once.
-fn cuts(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
-    let weighted = CUTS.map(|(strike, weights)| vec![strike; chance.one_of(weights)]);
-    let drawn = Vec::from_iter(weighted.concat().into_iter().filter(&allows));
-    if drawn.is_empty() {
-        CUTS.map(|(strike, _)| strike)
-            .into_iter()
-            .filter(allows)
-            .collect()
-    } else {
-        drawn
-    }
-}
-
-fn draw_kills(allows: impl Fn(&Strike) -> bool, chance: &mut Chance) -> Vec<Strike> {
-    let (one_node, all_nodes) = if chance.percent(POWER_LOSS_PERCENT) && allows(&Strike::PowerLoss)
-    {
-        (Strike::PowerLoss, Strike::PowerLossAll)
-    } else {
-        (Strike::Kill, Strike::KillAll)
-    };
-    let mut kills = if chance.percent(KILL_ALL_PERCENT) || !allows(&one_node) {
-        vec![one_node, one_node, all_nodes]
-    } else {
-        vec![one_node]
-    };
-    kills.retain(allows);
-    kills
 }

@@ -45,6 +45,12 @@ impl Dealer {
         self.card(deck, name).value
     }
 
+    /// The value of a choice that only some seeds of a block have, for the one at `place` among
+    /// them. Its deck has a card for each of those.
+    pub(super) fn deal_at<T: Copy>(self, place: usize, deck: &[(T, Cards)], name: &str) -> T {
+        self.shuffled(deck, name)[place].value
+    }
+
     /// The seed's card of the choice called `name`.
     pub(super) fn card<T: Copy>(self, deck: &[(T, Cards)], name: &str) -> Card<T> {
         self.take(&self.shuffled(deck, name))
@@ -53,7 +59,13 @@ impl Dealer {
     /// Each seed takes the card at its own position, so that a block of `DECK` seeds has every
     /// value as often as its deck says.
     pub(super) fn take<T: Copy>(self, cards: &[Card<T>]) -> Card<T> {
-        cards[(self.seed % DECK) as usize]
+        assert_eq!(cards.len() as u64, DECK);
+        cards[self.place()]
+    }
+
+    /// How many seeds of its block come before this one.
+    pub(super) fn place(self) -> usize {
+        (self.seed % DECK) as usize
     }
 
     /// The cards of a deck, in an order that a block of `DECK` seeds shares.
@@ -62,7 +74,6 @@ impl Dealer {
         for &(value, counts) in deck {
             cards.extend((0..self.count(counts)).map(|number| Card { value, number }));
         }
-        assert_eq!(cards.len() as u64, DECK, "the cards of `{name}`");
         Chance::new(self.seed / DECK, name).shuffle(&mut cards);
         cards
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use testimony_core::{Function, Model};
 
+use super::dimensions::UpdateShare;
 use super::recipe::{CallMix, RunRecipe};
 use crate::chance::Chance;
 use crate::plan::draft::{Draft, WorkloadDraft};
@@ -31,6 +32,8 @@ const KEYS: RangeInclusive<u32> = 1..=8;
 /// The percentages of reads among the calls: beside appends, and in any other mix.
 const READ_PERCENTS_OF_APPENDS: &[u64] = &[30, 60];
 const READ_PERCENTS: &[u64] = &[30, 60, 80];
+/// The percentage of updates if they have their least share, and that of reads if those have.
+const LEAST_PERCENT: RangeInclusive<u64> = 1..=8;
 /// The `txn` workload shows more anomalies than the other transactional ones, which weigh 1.
 const TXN_WEIGHT: usize = 3;
 
@@ -166,7 +169,7 @@ impl Load {
             }
             _ => {
                 self.draw_rate_and_clients(draft, recipe, chance);
-                self.draw_workload(draft.workload.get_or_insert_default(), recipe, chance);
+                self.draw_workload(draft, recipe, chance);
             }
         }
     }
@@ -195,14 +198,18 @@ impl Load {
             .max(RATE_MIN)
             .max(needed)
             .min(most);
-        draft.rate.get_or_insert(if recipe.is_dense {
-            chance.log_uniform_u32(self.usual_rate, DENSE_FACTOR * self.usual_rate)
-        } else if !recipe.is_steady {
-            // The number of calls around a fault is fixed, so a high rate costs no more.
-            chance.log_uniform_u32(self.usual_rate.div_ceil(2), self.usual_rate)
-        } else {
-            chance.log_uniform_u32(least, most)
-        });
+        draft
+            .rate
+            .get_or_insert(if recipe.dimensions.has_usual_rate() {
+                self.usual_rate
+            } else if recipe.is_dense {
+                chance.log_uniform_u32(self.usual_rate, DENSE_FACTOR * self.usual_rate)
+            } else if !recipe.is_steady {
+                // The number of calls around a fault is fixed, so a high rate costs no more.
+                chance.log_uniform_u32(self.usual_rate.div_ceil(2), self.usual_rate)
+            } else {
+                chance.log_uniform_u32(least, most)
+            });
         let clients = chance.log_uniform_u32_in(CLIENTS);
         draft.clients = draft
             .clients
@@ -210,8 +217,12 @@ impl Load {
     }
 
     /// Picks at random what a run's clients do: the kind of workload, its number of keys and its
-    /// mix of operations. Keys and a mix that `workload` already has are kept.
-    fn draw_workload(&self, workload: &mut WorkloadDraft, recipe: RunRecipe, chance: &mut Chance) {
+    /// mix of operations. Keys and a mix that the draft already has are kept.
+    fn draw_workload(&self, draft: &mut Draft, recipe: RunRecipe, chance: &mut Chance) {
+        let drawn_rate = draft.rate.unwrap_or(self.usual_rate);
+        let rate = drawn_rate.min(self.pace.unwrap_or(u32::MAX));
+        let workload = draft.workload.get_or_insert_default();
+
         // If no other workload makes the recipe's calls, the usual one stays.
         let alternatives = self.kinds(recipe.calls);
         let alternative = alternatives.get(chance.index(alternatives.len())).copied();
@@ -232,7 +243,7 @@ impl Load {
 
         let observes_by_reading = kind.watch() == Function::Read;
         if observes_by_reading {
-            set_read_percent(&mut mix, draw_read_percent(recipe, chance));
+            set_read_percent(&mut mix, draw_read_percent(recipe, rate, chance));
         }
         workload.mix.get_or_insert(mix);
     }
@@ -288,11 +299,20 @@ fn only_reads_and_appends(mix: Mix) -> Mix {
 }
 
 /// Draws the percentage of reads among a run's calls, unless its opening fixes that.
-fn draw_read_percent(recipe: RunRecipe, chance: &mut Chance) -> u64 {
-    match recipe.opening.row().read_percent {
-        Some(percent) => percent,
-        None if recipe.calls == CallMix::Appends => chance.one_of(READ_PERCENTS_OF_APPENDS),
-        None => chance.one_of(READ_PERCENTS),
+fn draw_read_percent(recipe: RunRecipe, rate: u32, chance: &mut Chance) -> u64 {
+    if let Some(percent) = recipe.opening.row().read_percent {
+        return percent;
+    }
+
+    // Stalls and recoveries show by completed calls, so the rarer ones come about twice a second.
+    let twice_a_second = 200_u64.div_ceil(rate.max(4).into());
+    match recipe.dimensions.share {
+        UpdateShare::Least => 100 - chance.log_uniform_in(LEAST_PERCENT).max(twice_a_second),
+        UpdateShare::Most => chance.log_uniform_in(LEAST_PERCENT).max(twice_a_second),
+        UpdateShare::Moderate if recipe.calls == CallMix::Appends => {
+            chance.one_of(READ_PERCENTS_OF_APPENDS)
+        }
+        UpdateShare::Moderate => chance.one_of(READ_PERCENTS),
     }
 }
 

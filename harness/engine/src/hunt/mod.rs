@@ -2,6 +2,7 @@
 //!
 //! A seed is dealt a `recipe` of a few choices, and `run` fills what the scenario leaves open
 //! accordingly. The main choice is one of the `openings`, whose row says which others it allows.
+//! Most runs are also dealt `dimensions`, which take their faults and their load to extremes.
 //! What the scenario says stays as it is: the `repertoire` has only the kinds of faults that it
 //! allows, and `bounds` keeps their times.
 
@@ -9,6 +10,7 @@ mod bounds;
 mod chains;
 mod continuation;
 mod deck;
+mod dimensions;
 mod failover;
 mod first_runs;
 mod load;

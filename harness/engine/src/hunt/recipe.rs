@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::deck::{Card, Cards, DECK, Dealer};
+use super::dimensions::{Dimensions, Kinds, Overlap, UpdateCount, UpdateShare};
 use super::openings::{OPENINGS, Opening};
 
 /// The number of seeds after which the lengths of runs repeat. On real servers the first `DECK` of
@@ -81,6 +82,7 @@ pub(super) struct RunRecipe {
     pub(super) opening: Opening,
     /// Which of its opening's cards the seed was dealt, from 0.
     pub(super) opening_card: usize,
+    pub(super) dimensions: Dimensions,
     pub(super) moment: StrikeAt,
     pub(super) calls: CallMix,
     pub(super) length: Length,
@@ -101,11 +103,12 @@ impl RunRecipe {
     /// Each property is dealt to consecutive seeds like cards from a shuffled deck. Unlike
     /// independent draws, this gives each value its share within a few seeds.
     pub(super) fn dealt(dealer: Dealer) -> Self {
-        let fault_style = deal_opening(dealer);
+        let (fault_style, dimensions) = deal_opening(dealer);
         let is_dense = dealer.deal(IS_DENSE, "hunt rates");
         RunRecipe {
             opening: fault_style.value,
             opening_card: fault_style.number,
+            dimensions,
             moment: dealer.deal(MOMENTS, "hunt moments"),
             calls: dealer.deal(CALLS, "hunt calls"),
             catches_up: dealer.deal(CATCHES_UP, "hunt calm"),
@@ -122,21 +125,37 @@ impl RunRecipe {
         }
     }
 
-    /// Takes the strikes and the load that the opening allows. Of the strikes, it takes the nearest
-    /// to the dealt ones that the run can have.
+    /// Takes the strikes and the load that the opening and the dimensions allow. Of the strikes, it
+    /// takes the nearest to the dealt ones that the run can have.
     pub(super) fn fit_to_opening(&mut self, is_possible: impl Fn(StrikeAt) -> bool) {
         let row = self.opening.row();
+        let dimensions = row.dimensions.unwrap_or(self.dimensions);
+        self.dimensions = dimensions;
+
+        // Faults overlap by the strikes that follow the first of an episode.
+        if dimensions.overlap == Overlap::None || dimensions.kinds == Kinds::None {
+            self.moment = StrikeAt::Never;
+        } else if dimensions.overlap == Overlap::Full && self.moment == StrikeAt::Never {
+            self.moment = StrikeAt::Rare;
+        }
         let mut nearest = self.moment.nearest_first().iter().copied();
         let moment = nearest.find(|moment| row.strikes.contains(moment) && is_possible(*moment));
         self.moment = moment.unwrap_or(StrikeAt::Never);
         if !row.calls.contains(&self.calls) {
             self.calls = row.calls[0];
         }
+
+        // Each read would return all of tens of thousands of appends.
+        if dimensions.count == UpdateCount::Most && self.calls == CallMix::Appends {
+            self.calls = CallMix::Mixed;
+        }
+        // A calm rate would leave too few updates for these.
+        self.is_steady |= dimensions.has_usual_rate() || dimensions.share == UpdateShare::Least;
     }
 }
 
-/// Chooses the style of faults for a seed's run.
-fn deal_opening(dealer: Dealer) -> Card<Opening> {
+/// Chooses the style of faults for a seed's run, and its dimensions.
+fn deal_opening(dealer: Dealer) -> (Card<Opening>, Dimensions) {
     let card_counts: Vec<_> = OPENINGS
         .iter()
         .map(|opening| (*opening, opening.row().cards))
@@ -148,12 +167,18 @@ fn deal_opening(dealer: Dealer) -> Card<Opening> {
     }
     let mut card = dealer.take(&deck);
 
+    let dimensions = card.value.row().dimensions.unwrap_or_else(|| {
+        let earlier = deck[..dealer.place()].iter();
+        let with_dimensions = earlier.filter(|card| card.value.row().dimensions.is_none());
+        Dimensions::dealt(dealer, with_dimensions.count())
+    });
+
     // Some openings give way to another in the second half of each round of seeds.
     let is_second_half = dealer.seed % ROUND >= DECK;
     if is_second_half && let Some(replacement) = card.value.row().in_longer_runs {
         card.value = replacement;
     }
-    card
+    (card, dimensions)
 }
 
 impl CallMix {
@@ -225,7 +250,13 @@ impl Length {
 
 impl fmt::Display for RunRecipe {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.opening.row().name)?;
+        f.write_str(
+            match (self.opening, self.dimensions.kinds, self.dimensions.overlap) {
+                (_, Kinds::None, _) => "no faults",
+                (Opening::Cut, Kinds::One(_), Overlap::None) => "one fault again and again",
+                (opening, _, _) => opening.row().name,
+            },
+        )?;
         f.write_str(match self.moment {
             StrikeAt::Rare => ", strikes at rare events",
             StrikeAt::Service => ", strikes at answers",

@@ -4,10 +4,12 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::deck::Dealer;
+use super::dimensions::{Kinds, Overlap, UpdateCount};
 use super::openings::{OPENINGS, Opening, Sizes, Timing, WITHOUT_TRIGGERS};
 use super::recipe::{CallMix, Length, RunRecipe, StrikeAt, TIME_MAX};
 use super::{Hunt, failover};
 use crate::chance::Chance;
+use crate::plan::draft::NemesisDraft;
 use crate::plan::{PlanError, Scenario};
 use crate::trigger::Strike;
 use crate::units::span::SpanRange;
@@ -19,6 +21,13 @@ const CALM_FAILOVERS: u32 = 24;
 const CALM_TIME: RangeInclusive<Duration> = Duration::from_secs(12)..=Duration::from_secs(60);
 /// A run of real servers is lengthened until its schedule has this many faults.
 const FAULTS_MIN: usize = 4;
+/// Faults that come one at a time need this many failovers for about three dozen of them. A short
+/// run of a system with slow elections has fewer, so that a short hunt ends it.
+const SERIES_FAILOVERS: u32 = 72;
+const SHORT_SERIES_MAX: Duration = Duration::from_secs(60);
+const SERIES_MAX: Duration = Duration::from_secs(180);
+/// A run with the most updates lasts this many times as long as `testimony run`.
+const MOST_UPDATES_FACTOR: RangeInclusive<u32> = 3..=8;
 /// A simulated majority gets this many failovers to serve. If only one of three nodes can win an
 /// election, that leaves a correct protocol a chance below 1 in 10^8 to lose all of them.
 const PATIENT_FAILOVERS: u32 = 50;
@@ -49,18 +58,57 @@ impl<'a> Run<'a> {
             time: hunt.scenario.draft.time.unwrap_or(default_time),
         };
         run.replace_impossible_choices();
-
-        // A run that is not steady lowers its rate between faults, and may then last longer.
-        if !run.recipe.is_steady && hunt.has_lengths() {
-            let failovers = hunt.failover().saturating_mul(CALM_FAILOVERS);
-            let min_time = failovers.clamp(*CALM_TIME.start(), *CALM_TIME.end());
-            run.time = run.time.max(min_time);
+        if hunt.scenario.draft.time.is_none() {
+            run.time = run.time_for_recipe().max(time_needed);
         }
         run
     }
 
+    /// The length of a run whose scenario leaves that open.
+    fn time_for_recipe(&self) -> Duration {
+        let hunt = self.hunt;
+        let RunRecipe {
+            dimensions, length, ..
+        } = self.recipe;
+        let mut time = self.time;
+
+        if hunt.has_lengths() && dimensions.kinds == Kinds::None {
+            // No leader is replaced here, so slow elections are no reason for a longer run.
+            time = length.time(Duration::ZERO);
+        } else if hunt.has_lengths() && dimensions.overlap == Overlap::None {
+            let most = match length {
+                Length::Short => SHORT_SERIES_MAX,
+                Length::Medium | Length::Long => SERIES_MAX,
+            };
+            time = time.max(hunt.failover().saturating_mul(SERIES_FAILOVERS).min(most));
+        }
+
+        // A run that is not steady lowers its rate between faults, and may then last longer.
+        if hunt.has_lengths() && !self.recipe.is_steady {
+            let failovers = hunt.failover().saturating_mul(CALM_FAILOVERS);
+            time = time.max(failovers.clamp(*CALM_TIME.start(), *CALM_TIME.end()));
+        }
+
+        match dimensions.count {
+            UpdateCount::Moderate => time,
+            UpdateCount::Usual => time.max(hunt.usual.time),
+            UpdateCount::Most => {
+                let chance = &mut self.chance("hunt updates");
+                let factor = chance.log_uniform_u32_in(MOST_UPDATES_FACTOR);
+                time.max(hunt.usual.time.saturating_mul(factor).min(TIME_MAX))
+            }
+        }
+    }
+
     /// Replaces each choice of the recipe that the scenario rules out by a common one.
     fn replace_impossible_choices(&mut self) {
+        // A scenario that chooses its faults has them in every run.
+        let draft = &self.hunt.scenario.draft;
+        let has_chosen_faults = draft.injections.is_some() || draft.nemesis.is_some();
+        if has_chosen_faults && self.recipe.dimensions.kinds == Kinds::None {
+            self.recipe.dimensions.kinds = Kinds::Moderate;
+        }
+
         let opening = self.fitting_opening();
         *self = self.sized_for(opening);
 
@@ -88,8 +136,7 @@ impl<'a> Run<'a> {
     /// Whether the run may lower its rate between faults. It needs drawn calls and drawn faults.
     fn may_calm(&self) -> bool {
         let hunt = self.hunt;
-        let has_faults = self.recipe.opening != Opening::Nothing
-            && !hunt.repertoire.kinds(self.nodes).is_empty();
+        let has_faults = !hunt.repertoire.kinds(self.nodes).is_empty();
         has_faults && hunt.load.may_calm()
     }
 
@@ -179,7 +226,11 @@ impl<'a> Run<'a> {
         }
 
         // Add the faults, and adjust the run to the system's speed and the user's limits.
-        (style.draw)(self, &mut scenario);
+        if self.recipe.dimensions.kinds == Kinds::None {
+            scenario.draft.nemesis = Some(NemesisDraft::only([]));
+        } else {
+            (style.draw)(self, &mut scenario);
+        }
         self.hunt.fit_to_pace(&mut scenario.draft);
         self.lengthen_schedule(&mut scenario);
         self.fit_schedule(&mut scenario)?;
@@ -277,6 +328,15 @@ impl<'a> Run<'a> {
 
     pub(super) fn allows(&self, strike: Strike) -> bool {
         self.hunt.repertoire.allows(strike, self.nodes)
+    }
+
+    /// How long the run's faults last, unless that is left to its opening. None lasts longer than a
+    /// third of the run.
+    pub(super) fn fault_lengths(&self) -> Option<SpanRange> {
+        let dealt = self.range(self.recipe.dimensions.length.thousandths()?);
+        let max = dealt.max.min(self.time / 3);
+        let min = dealt.min.min(max / 2);
+        Some(SpanRange { min, max })
     }
 
     /// Converts thousandths of the failover time to a duration.

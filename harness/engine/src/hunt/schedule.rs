@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use super::dimensions::{Kinds, Overlap};
 use super::recipe::CallMix;
 use super::run::Run;
 use crate::chance::Chance;
@@ -58,7 +59,9 @@ impl Run<'_> {
     fn few_kinds(&self) -> Option<NemesisDraft> {
         const TYPICAL_DURATIONS: RangeInclusive<u64> = 400..=6_000;
         const TYPICAL_GAPS: RangeInclusive<u64> = 40..=2_000;
-        const OVERLAP_PERCENTS: &[u32] = &[0, 30, 60, 90];
+        /// Among few kinds, each fault may depose the leader. The next one then leaves about the
+        /// time for an election, or the clients would complete nothing.
+        const SPARSE_GAPS: RangeInclusive<u64> = 500..=2_000;
 
         let user_settings = self.hunt.scenario.draft.nemesis.clone();
         let available_kinds = self.hunt.repertoire.kinds(self.nodes);
@@ -68,9 +71,20 @@ impl Run<'_> {
 
         let chance = &mut self.chance("hunt schedule");
         let kinds = self.select_fault_kinds(available_kinds, chance);
-        let duration = self.random_time_range(TYPICAL_DURATIONS, chance);
-        let gap = self.random_time_range(TYPICAL_GAPS, chance);
-        let overlap = chance.one_of(OVERLAP_PERCENTS);
+        let moderate_duration = self.random_time_range(TYPICAL_DURATIONS, chance);
+        let duration = self.fault_lengths().unwrap_or(moderate_duration);
+        let dimensions = self.recipe.dimensions;
+        let gaps = if dimensions.is_sparse() {
+            SPARSE_GAPS
+        } else {
+            TYPICAL_GAPS
+        };
+        let gap = self.random_time_range(gaps, chance);
+        let overlap = match dimensions.overlap {
+            Overlap::None => 0,
+            Overlap::Moderate => chance.one_of(&[30, 60, 90]),
+            Overlap::Full => 100,
+        };
 
         // Use the random timing only where the user has not configured any.
         let mut settings = user_settings.unwrap_or_default();
@@ -81,12 +95,17 @@ impl Run<'_> {
         Some(settings)
     }
 
-    /// Keeps a random few of `kinds`, and adds those that the user declared or that the run needs.
+    /// Keeps some of `kinds` at random, and adds those that the user declared or that the run needs.
     fn select_fault_kinds(&self, mut kinds: Vec<FaultKind>, chance: &mut Chance) -> Vec<FaultKind> {
-        const KINDS_PER_RUN: RangeInclusive<u32> = 2..=7;
-
         chance.shuffle(&mut kinds);
-        kinds.truncate(chance.log_uniform_u32_in(KINDS_PER_RUN) as usize);
+        let count = match self.recipe.dimensions.kinds {
+            Kinds::All => kinds.len(),
+            Kinds::Moderate => chance.log_uniform_u32(2, 7) as usize,
+            Kinds::Few => chance.one_of(&[2, 3, 4]),
+            Kinds::One(_) => 1,
+            Kinds::None => 0,
+        };
+        kinds.truncate(count);
 
         let declared = self.hunt.repertoire.declared_strikes(self.nodes);
         kinds.extend(declared.into_iter().map(Strike::kind));

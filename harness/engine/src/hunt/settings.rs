@@ -11,6 +11,7 @@ use testimony_core::Model;
 
 use super::Hunt;
 use super::deck::Cards;
+use super::dimensions::UpdateShare;
 use super::recipe::{CallMix, ROUND};
 use super::run::Run;
 use crate::chance::Chance;
@@ -154,7 +155,8 @@ impl Run<'_> {
             usual: &hunt.usual,
             seconds: self.time.as_secs(),
             suits_large_values: recipe.calls == CallMix::Mixed
-                && recipe.opening.row().allows_large_values,
+                && recipe.opening.row().allows_large_values
+                && recipe.dimensions.share != UpdateShare::Most,
             survives_posix_disk: hunt.promises.survives_posix_disk,
         };
         draw_keys(scenario, &room, &mut self.chance("hunt lab"));

@@ -4,6 +4,7 @@
 use std::fmt;
 
 use super::deck::Dealer;
+use super::dimensions::Kinds;
 use super::openings::Opening;
 use super::recipe::{CallMix, RunRecipe, StrikeAt};
 
@@ -15,7 +16,7 @@ pub enum Style {
     Sharp,
     /// Planned faults of a few kinds, with or without triggered ones.
     Wide,
-    /// The load of `testimony run`, under its faults or under none.
+    /// The rate of `testimony run`, under its faults or under none.
     Usual,
     /// Long cuts around the leader, each with a second fault in it.
     Staged,
@@ -37,7 +38,8 @@ impl Style {
 
     pub(super) fn nearest(recipe: RunRecipe) -> Style {
         match recipe.opening {
-            Opening::Usual | Opening::Nothing => Style::Usual,
+            Opening::Usual => Style::Usual,
+            _ if recipe.dimensions.kinds == Kinds::None => Style::Usual,
             Opening::Stages => Style::Staged,
             Opening::Tour | Opening::Pairs | Opening::Plain => Style::Wide,
             _ if recipe.calls == CallMix::Watches => Style::Watching,

@@ -1,6 +1,7 @@
 //! The runs that a hunt draws.
 
 mod bounds;
+mod dimensions;
 mod pace;
 mod seeds;
 

@@ -39,7 +39,7 @@ pub(super) fn with_defaults(own: &[(&str, &str)]) -> BTreeMap<String, String> {
 pub fn setting_choices(info: &TargetInfo) -> Choices {
     let declared: [(&str, &[&str]); 6] = [
         (ATTEMPT_TIMEOUT, &["60..400ms"]),
-        ("snapshot-every", &["5..1000"]),
+        ("snapshot-every", &["1..1000"]),
         ("batch", &["1..256"]),
         ("heartbeat", &["20..80"]),
         ("election", &["170-280", "200-250", "210-240"]),

@@ -65,10 +65,7 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
         ..chain.trigger(calm, Vec::from_iter(strike(run)))
     };
 
-    let mut openers = vec![keeps_away];
-    if !run.hunt.is_simulated() {
-        openers.push(later_episodes(run, &mut chain));
-    }
+    let openers = vec![keeps_away, later_episodes(run, &mut chain)];
     scenario.keys.triggers.extend(chain.following_any(openers));
 
     // A planned fault would bring the node back too early.

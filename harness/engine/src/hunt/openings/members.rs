@@ -8,6 +8,7 @@ use std::ops::RangeInclusive;
 
 use crate::hunt::chains::Chain;
 use crate::hunt::deck::Cards;
+use crate::hunt::dimensions::Overlap;
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
 use crate::trigger::{Awaited, EventPattern, Strike, Trigger};
@@ -26,7 +27,7 @@ const PEER_PERCENT: u32 = 75;
 const REMOVED_MAX: u32 = 3;
 
 pub(super) fn is_due(run: &Run<'_>) -> bool {
-    run.dealer().deal(IS_DUE, "hunt members")
+    run.dealer().deal(IS_DUE, "hunt members") && run.recipe.dimensions.overlap != Overlap::None
 }
 
 pub(super) fn fits(run: &Run<'_>) -> bool {

@@ -5,10 +5,8 @@
 mod backlog;
 mod cut;
 mod members;
-mod nothing;
 mod pairs;
 mod planned;
-mod repeat;
 mod request;
 mod stages;
 mod table;

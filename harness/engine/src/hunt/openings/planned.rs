@@ -6,7 +6,13 @@ use crate::plan::Scenario;
 
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     scenario.draft.nemesis = run.nemesis();
-    if !run.has_only_planned_faults() {
+
+    // Triggers would bring back the kinds of faults and the overlaps that the run is to lack.
+    if run.recipe.dimensions.is_sparse() {
+        // A fault that waits for a leader or a vote ends late, and a schedule of only such faults
+        // would skip most of them. On real servers every schedule stretches.
+        scenario.keys.sim.stretch |= run.hunt.is_simulated();
+    } else if !run.has_only_planned_faults() {
         let triggers = Chain::new(run).with_usual_start();
         scenario.keys.triggers.extend(triggers);
     }

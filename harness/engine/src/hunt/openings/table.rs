@@ -2,8 +2,9 @@
 //!
 //! Seeds depend on the order of the rows, and on their cards.
 
-use super::{backlog, cut, members, nothing, pairs, planned, repeat, request, stages, tour};
+use super::{backlog, cut, members, pairs, planned, request, stages, tour};
 use crate::hunt::deck::Cards;
+use crate::hunt::dimensions::{Dimensions, UpdateCount};
 use crate::hunt::recipe::{CallMix, StrikeAt};
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
@@ -14,8 +15,8 @@ pub(in crate::hunt) struct OpeningRow {
     pub(in crate::hunt) name: &'static str,
     /// How many seeds of a deck get the opening.
     pub(in crate::hunt) cards: Cards,
-    /// When the first of these cards is dealt on real servers.
-    order: DealOrder,
+    /// When the first of these cards are dealt on real servers.
+    order: &'static [DealOrder],
     /// The opening that gets these cards in the longer half of a round.
     pub(in crate::hunt) in_longer_runs: Option<Opening>,
     /// Whether the scenario, the cluster's size and the run's time allow the opening.
@@ -26,6 +27,8 @@ pub(in crate::hunt) struct OpeningRow {
     pub(in crate::hunt) takes_over: Option<Takeover>,
     pub(in crate::hunt) sizes: Sizes,
     pub(in crate::hunt) timing: Timing,
+    /// The dimensions of the opening's runs, if they are not dealt.
+    pub(in crate::hunt) dimensions: Option<Dimensions>,
     /// The events at which further faults may strike.
     pub(in crate::hunt) strikes: &'static [StrikeAt],
     /// The loads that the opening allows. The first takes the place of all others.
@@ -42,11 +45,7 @@ pub(in crate::hunt) struct OpeningRow {
 impl OpeningRow {
     /// When the opening's card with this number is dealt on real servers.
     pub(in crate::hunt) fn order_of(&self, card: usize) -> DealOrder {
-        if card == 0 {
-            self.order
-        } else {
-            DealOrder::Any
-        }
+        self.order.get(card).copied().unwrap_or(DealOrder::Any)
     }
 }
 
@@ -54,7 +53,9 @@ impl OpeningRow {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::hunt) enum DealOrder {
     First,
-    Early,
+    Second,
+    Third,
+    Fourth,
     Any,
     Last,
 }
@@ -92,13 +93,14 @@ pub(in crate::hunt) enum Timing {
 const PLAIN: OpeningRow = OpeningRow {
     name: "",
     cards: Cards::new(0, 0),
-    order: DealOrder::Any,
+    order: &[],
     in_longer_runs: None,
     fits: |_| true,
     fallback: Opening::Cut,
     takes_over: None,
     sizes: Sizes::Any,
     timing: Timing::Triggers,
+    dimensions: Some(Dimensions::MODERATE),
     strikes: StrikeAt::ALL,
     calls: CallMix::ALL,
     read_percent: None,
@@ -133,20 +135,23 @@ macro_rules! openings {
 openings! {
     /// The run begins with a triggered fault, mostly a partition that cuts the leader off.
     Cut = "cuts" {
-        cards: Cards::new(4, 7),
-        order: DealOrder::Early,
+        cards: Cards::new(8, 7),
+        order: &[DealOrder::Second, DealOrder::Third],
+        dimensions: None,
         draw: cut::draw,
     }
     /// An operator's request: a transfer, a change of the members, or a snapshot.
     Request = "requests" {
-        cards: Cards::new(2, 5),
+        cards: Cards::new(2, 4),
         fits: request::fits,
+        dimensions: None,
         draw: request::draw,
     }
     /// The run has a schedule of a few kinds of faults, beside its triggered ones.
     Schedule = "planned faults" {
-        cards: Cards::new(1, 4),
+        cards: Cards::new(1, 5),
         timing: Timing::Schedule,
+        dimensions: None,
         draw: planned::draw,
     }
     /// Long partitions around the leader, each with a second fault during it. Triggered faults
@@ -186,7 +191,7 @@ openings! {
     /// A node is away until it has missed thousands of updates.
     Backlog = "a backlog" {
         cards: Cards::new(1, 1),
-        order: DealOrder::Last,
+        order: &[DealOrder::Last],
         fits: backlog::fits,
         takes_over: Some(Takeover { from: &[Opening::Cut], is_wanted: backlog::is_asked_for }),
         sizes: Sizes::WithMajority,
@@ -204,32 +209,25 @@ openings! {
             is_wanted: members::is_due,
         }),
         sizes: Sizes::WithMajority,
+        dimensions: None,
         strikes: &[StrikeAt::Rare, StrikeAt::Never],
         draw: members::draw,
     }
-    /// The faults, the size and the workload of `testimony run`, so that a hunt finds what this
-    /// command finds.
+    /// The faults, the size, the load and the length of `testimony run`, so that a hunt finds what
+    /// this command finds.
     Usual = "usual faults" {
         cards: Cards::new(1, 1),
+        order: &[DealOrder::Fourth],
         timing: Timing::Own,
+        dimensions: Some(Dimensions { count: UpdateCount::Usual, ..Dimensions::MODERATE }),
         strikes: &[StrikeAt::Never],
         calls: &[CallMix::Usual],
         is_varied: false,
     }
-    /// No fault at all. A simulation needs no such run, because its many warm-ups have none.
-    Nothing = "no faults" {
-        cards: Cards::new(1, 0),
-        order: DealOrder::Last,
-        fits: nothing::fits,
-        timing: Timing::Own,
-        strikes: &[StrikeAt::Never],
-        calls: &[CallMix::Usual],
-        draw: nothing::draw,
-    }
     /// The plain faults that find most, such as killing all nodes and cutting off the leader.
     Plain = "plain faults" {
         cards: Cards::new(1, 0),
-        order: DealOrder::First,
+        order: &[DealOrder::First],
         in_longer_runs: Some(Opening::Stages),
         fits: |run| tour::has_room_for(run, tour::Share::Plain),
         fallback: Opening::Schedule,
@@ -238,14 +236,6 @@ openings! {
         calls: &[CallMix::Mixed],
         allows_large_values: false,
         draw: |run, scenario| tour::draw_share(run, tour::Share::Plain, scenario),
-    }
-    /// One fault hits the leader dozens of times. A simulation has that many episodes in any run.
-    Repeat = "one fault again and again" {
-        cards: Cards::new(repeat::STRIKES.len(), 0),
-        order: DealOrder::Early,
-        fits: repeat::fits,
-        strikes: &[StrikeAt::Never],
-        draw: repeat::draw,
     }
 }
 

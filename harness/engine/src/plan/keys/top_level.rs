@@ -136,7 +136,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// how many clients of the workloads `watch` and `stream` only [watch or
     /// poll](watches.md#watches-that-stay-open), each at one node and from where it stopped. At
     /// least one client is left for the other calls
-    "subscribers": Integer = "6", default "0" {
+    "subscribers": Integer = "6", default "0; a hunt may draw it" {
         overlay: replace!(subscribers),
         ignored_by_workload: |spec| {
             let is_set = spec.keys.subscribers > Some(0);
@@ -145,7 +145,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// whether the system takes a watch from a revision that does not exist yet. Half of the
     /// `subscribers` then begin at one
-    "future_watches": Boolean = "true", default "false" {
+    "future_watches": Boolean = "true", default "false; a hunt of etcd sets it" {
         overlay: replace!(future_watches),
     }
     /// written by `shrink`: the run [needs its faults, but only one completed
