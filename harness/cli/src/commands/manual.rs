@@ -132,6 +132,7 @@ const PARTS: &[(&str, &[Page])] = &[
             "pages/known-bugs/library-hunts",
             "pages/known-bugs/etcd-snapshot-rename",
             "pages/known-bugs/libraft-failed-append",
+            "pages/known-bugs/nats-refused-publish",
             "pages/known-bugs/omnipaxos-delta-snapshot",
             "pages/known-bugs/omnipaxos-withdrawn-promise",
             "pages/known-bugs/omnipaxos-repeated-delta",

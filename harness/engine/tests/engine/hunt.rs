@@ -305,7 +305,10 @@ fn a_round_begins_with_short_runs_that_have_every_kind_of_fault_and_none() {
         "{planned:?}"
     );
     assert!(first.iter().any(|plan| plan.fault_kinds().next().is_none()));
-    assert!(first.iter().all(|plan| plan.time.as_secs() < 30));
+
+    // Only the run that is like `testimony run` has its length.
+    let long = (0..20).filter(|place| first[*place].time.as_secs() >= 30);
+    assert_eq!(Vec::from_iter(long), [3]);
     assert!((20..Hunt::ROUND).any(|seed| plan(&hunt, seed).time.as_secs() >= 30));
 }
 

@@ -71,7 +71,8 @@ fn most_runs_have_a_calm_rate_unless_the_lab_or_the_scenario_needs_an_even_load(
             .filter(|seed| plan(&hunt, *seed).keys().calm_rate.is_some())
             .count()
     };
-    assert!((17..=18).contains(&calm_runs("")));
+    // The usual run, the backlog and the run without faults are among those with an even load.
+    assert!((16..=17).contains(&calm_runs("")), "{}", calm_runs(""));
     for scenario in [
         "lab = 'process'",
         "nemesis = 'none'",
