@@ -92,8 +92,8 @@ const KILLS: &[Strike] = &[
 /// Each block of seeds begins with moderate runs, since the rarest planted bugs need their long
 /// chains of cuts and kills.
 const FIRST_IN_A_SIMULATION: &[Dimensions] = &[Dimensions::MODERATE; 7];
-/// A short hunt of real servers makes few other runs than these. The second pauses the leader dozens
-/// of times, since a bug with a narrow window needs many tries of one fault.
+/// A short hunt of real servers makes few other runs than these. The second pauses the leader
+/// dozens of times, since a bug with a narrow window needs many tries of one fault.
 const FIRST_ON_REAL_SERVERS: &[Dimensions] = &[
     Dimensions::MODERATE,
     Dimensions {

@@ -7,7 +7,6 @@
 //! allows, and `bounds` keeps their times.
 
 mod bounds;
-mod chains;
 mod continuation;
 mod deck;
 mod dimensions;

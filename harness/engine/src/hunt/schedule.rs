@@ -95,7 +95,7 @@ impl Run<'_> {
         Some(settings)
     }
 
-    /// Keeps some of `kinds` at random, and adds those that the user declared or that the run needs.
+    /// Keeps some of `kinds` at random, and adds those that the user declared or the run needs.
     fn select_fault_kinds(&self, mut kinds: Vec<FaultKind>, chance: &mut Chance) -> Vec<FaultKind> {
         chance.shuffle(&mut kinds);
         let count = match self.recipe.dimensions.kinds {

@@ -1,5 +1,7 @@
 """Makes every kind of write beside the example's server, and prints those that do not succeed."""
 
+from __future__ import annotations
+
 import ctypes
 import errno
 import os
@@ -34,7 +36,7 @@ def attempt(name: str, call: Callable[[], int | None]) -> int:
 
 def submit(queue: ctypes.c_long, file: int) -> None:
     """Writes through `io_submit` on x86-64, and waits for the result."""
-    address = ctypes.cast(BYTES, ctypes.c_void_p).value
+    address = ctypes.cast(ctypes.c_char_p(BYTES), ctypes.c_void_p).value
     request = struct.pack("QIiHhIQQ24x", 0, 0, 0, 1, 0, file, address, len(BYTES))
     if LIBC.syscall(209, queue, 1, (ctypes.c_char_p * 1)(request)) < 0:
         raise OSError(ctypes.get_errno(), "io_submit")

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::hunt::chains::{Chain, DiskCallPercents};
+use super::chains::{Chain, DiskCallPercents};
 use crate::hunt::recipe::{CallMix, StrikeAt};
 use crate::hunt::run::Run;
 use crate::plan::Scenario;

@@ -1,6 +1,6 @@
 //! A run whose episodes begin with a triggered fault, mostly a partition that cuts the leader off.
 
-use crate::hunt::chains::Chain;
+use super::chains::Chain;
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
 

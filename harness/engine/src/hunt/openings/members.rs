@@ -6,7 +6,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::hunt::chains::Chain;
+use super::chains::Chain;
 use crate::hunt::deck::Cards;
 use crate::hunt::dimensions::Overlap;
 use crate::hunt::run::Run;

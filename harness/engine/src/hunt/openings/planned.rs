@@ -1,6 +1,6 @@
 //! A run with a schedule of a few kinds of faults, and with triggers beside it if it may have any.
 
-use crate::hunt::chains::Chain;
+use super::chains::Chain;
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
 

@@ -1,8 +1,8 @@
 //! A run whose episodes begin with an operator's request: a transfer of leadership, a change of the
 //! members, or a snapshot.
 
+use super::chains::Chain;
 use crate::chance::Chance;
-use crate::hunt::chains::Chain;
 use crate::hunt::run::Run;
 use crate::plan::Scenario;
 use crate::trigger::Strike;

@@ -6,18 +6,16 @@
 //! strikes rarely gives both. Times are in thousandths of the time that the cluster takes to
 //! replace a leader. A run takes one entry of each list of percentages.
 
-mod strikes;
-
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::dimensions::Overlap;
-use super::recipe::StrikeAt;
-use super::run::Run;
+use super::strikes::CutsAndKills;
 use crate::chance::Chance;
+use crate::hunt::dimensions::Overlap;
+use crate::hunt::recipe::StrikeAt;
+use crate::hunt::run::Run;
 use crate::trigger::{Awaited, CallPattern, DiskCall, EventPattern, Strike, Trigger};
 use crate::units::span::SpanRange;
-use strikes::Strikes;
 
 /// The percentage of runs whose episodes begin with a kill, and not with a cut.
 const STARTS_WITH_KILL_PERCENT: u32 = 20;
@@ -70,7 +68,7 @@ impl<'a> Chain<'a> {
         // Use a random generator of its own, so that the run's other draws do not affect these.
         let mut chance = run.chance("hunt chains");
         let holds = may_hold_faults(run);
-        let Strikes { cuts, kills } = Strikes::draw(run, holds, &mut chance);
+        let CutsAndKills { cuts, kills } = CutsAndKills::draw(run, holds, &mut chance);
 
         // Undoing a fault cures most stalls. To expose those, some runs leave the faults in place
         // after `hold_percent` of their strikes.

@@ -40,13 +40,13 @@ const ALL_KILLS: [Strike; 4] = [
 ];
 
 /// The faults of a run's triggers. One that is listed twice is twice as likely.
-pub(super) struct Strikes {
+pub(super) struct CutsAndKills {
     /// Network faults and pauses.
     pub(super) cuts: Vec<Strike>,
     pub(super) kills: Vec<Strike>,
 }
 
-impl Strikes {
+impl CutsAndKills {
     /// Draws as many kinds as the run's dimensions say. A run that `holds` its faults gets the cuts
     /// that most stalls need.
     pub(super) fn draw(run: &Run<'_>, holds: bool, chance: &mut Chance) -> Self {
@@ -59,11 +59,11 @@ impl Strikes {
 
         let mut drawn = [cuts.as_slice(), &kills].concat();
         let count = match run.recipe.dimensions.kinds {
-            Kinds::Moderate => return Strikes { cuts, kills },
+            Kinds::Moderate => return CutsAndKills { cuts, kills },
             Kinds::All => {
                 cuts.extend(CUTS.map(|(strike, _)| strike).into_iter().filter(allows));
                 kills.extend(ALL_KILLS.into_iter().filter(allows));
-                return Strikes { cuts, kills };
+                return CutsAndKills { cuts, kills };
             }
             Kinds::Few => chance.one_of(&[2, 3]),
             Kinds::One(family) => {
@@ -83,7 +83,7 @@ impl Strikes {
             }
         }
         let (kills, cuts) = kept.iter().partition(|strike| ALL_KILLS.contains(strike));
-        Strikes { cuts, kills }
+        CutsAndKills { cuts, kills }
     }
 }
 
