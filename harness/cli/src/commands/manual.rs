@@ -131,6 +131,7 @@ const PARTS: &[(&str, &[Page])] = &[
             "pages/known-bugs/known-bugs",
             "pages/known-bugs/library-hunts",
             "pages/known-bugs/etcd-snapshot-rename",
+            "pages/known-bugs/etcd-failed-write",
             "pages/known-bugs/libraft-failed-append",
             "pages/known-bugs/nats-refused-publish",
             "pages/known-bugs/omnipaxos-delta-snapshot",
@@ -144,7 +145,8 @@ const PARTS: &[(&str, &[Page])] = &[
             "pages/known-bugs/tikv-raft-doubled-read",
             "pages/known-bugs/postgres-commit-race",
             "pages/known-bugs/pysyncobj-snapshot-commit",
-            "pages/known-bugs/pysyncobj-journal-cleared"
+            "pages/known-bugs/pysyncobj-journal-cleared",
+            "pages/known-bugs/zookeeper-accepted-epoch"
         ],
     ),
     (
