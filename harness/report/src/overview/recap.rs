@@ -442,10 +442,13 @@ fn fault_steps(
 
 /// The time at which a timeline that ends at `until` shows the start of a fault.
 fn fault_start_time(run: &RunFacts<'_>, fault: &InjectionRecord, until: u64) -> u64 {
-    // A fault may be verified only after the exit or the violation that it has caused. Use the time
-    // of the request then, so that the cause comes before its effect.
+    // A fault may be verified only after the failed call, the exit or the violation that it has
+    // caused. Use the time of the request then, so that the cause comes before its effect.
     let verified_at = fault.started_at.unwrap_or(fault.requested_at).0;
-    if verified_at > until || exits_of(run, fault).any(|exit| exit.at.0 <= verified_at) {
+    if fault.kind.depends_on_the_server()
+        || verified_at > until
+        || exits_of(run, fault).any(|exit| exit.at.0 <= verified_at)
+    {
         fault.requested_at.0
     } else {
         verified_at
