@@ -29,7 +29,7 @@ use strikes::{Strikes, Struck};
 const TOO_LATE: &str = "the time of faults was over before it could begin";
 const CUT_OFF: &str = "the run was ended early";
 const DECIDED: &str = "the run could no longer pass, and further faults would have hidden why";
-const FUTILE: &str = "the first fault of this kind took no effect";
+const FUTILE: &str = "no earlier fault of this kind took effect";
 /// How often the heal of an injection is asked for at most.
 const HEALS_MAX: u32 = 3;
 
@@ -576,15 +576,13 @@ impl Injections {
     }
 
     fn fail(&mut self, index: usize, reason: &str, now: Nanos) -> Vec<Command> {
-        // A disk fault that fails alone, before any of its kind has worked, is not tried again.
-        // Under another fault, the node may only have had nothing to write.
+        // A disk fault that fails alone, before any of its kind has worked, may be futile. Under
+        // another fault, the node may only have had nothing to write.
         let kind = self.list[index].planned.kind;
         let is_alone = self.in_effect().count() == 1;
-        if self.has_real_servers()
-            && is_alone
-            && kind.depends_on_the_server()
-            && self.counts_of(index).verified == 0
-        {
+        let counts = self.counts_of(index);
+        let is_futile = counts.verified == 0 && kind.is_futile_after(counts.failed + 1);
+        if self.has_real_servers() && is_alone && is_futile {
             self.futile.insert(kind);
         }
         self.log_unconfirmed_strike(index);

@@ -36,6 +36,18 @@ impl FaultKind {
         matches!(self.needs(), Capability::Disks | Capability::Writes)
     }
 
+    /// Whether a fault that has missed so often, and never taken effect, is not worth further
+    /// tries. A write failure often misses on a server that does write: its node may have no update
+    /// to store just then, or may be one of those that keep no data.
+    #[doc(hidden)]
+    pub fn is_futile_after(self, misses: u64) -> bool {
+        let enough = match self.needs() {
+            Capability::Writes => 10,
+            _ => 1,
+        };
+        self.depends_on_the_server() && misses >= enough
+    }
+
     /// The kinds of the first release. Programs draw their faults from this list, so it never
     /// grows; [`known`](Self::known) does.
     pub const ALL: [FaultKind; 36] = {

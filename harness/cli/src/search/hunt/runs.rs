@@ -48,8 +48,8 @@ pub(super) struct HuntRuns<'a, 'b> {
     time_limit: Option<Duration>,
     /// When a finding stopped the hunt.
     stopped_at: OnceLock<Duration>,
-    /// Whether each kind of fault that depends on the server has ever taken effect.
-    effects: Mutex<BTreeMap<FaultKind, bool>>,
+    /// How often each kind of fault has missed. `None` once it has taken effect.
+    misses: Mutex<BTreeMap<FaultKind, Option<u64>>>,
     /// The system calls that the system needs, and that the lab has to refuse for power losses.
     pub(super) refused_calls: OnceLock<Vec<String>>,
     /// How many runs could not check their bare majorities. `None` once one has.
@@ -76,7 +76,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             watch: sweep.watch,
             time_limit: sweep.stop.duration.map(|limit| limit.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
-            effects: Mutex::default(),
+            misses: Mutex::default(),
             refused_calls: OnceLock::new(),
             futile_take_aways: Mutex::new(Some(0)),
             first_runs_end: sweep
@@ -131,9 +131,12 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     /// The kinds of faults that the hunt no longer injects, because they never took effect on this
     /// server, or because it cannot run under them.
     pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
-        let effects = self.effects();
-        let without_effect = effects.iter().filter(|(_, took_effect)| !**took_effect);
-        let mut dropped = BTreeSet::from_iter(without_effect.map(|(kind, _)| *kind));
+        let mut dropped = BTreeSet::new();
+        for (kind, misses) in self.misses().iter() {
+            if misses.is_some_and(|misses| kind.is_futile_after(misses)) {
+                dropped.insert(*kind);
+            }
+        }
         if self.refused_calls.get().is_some() {
             dropped.extend(FaultKind::of_power());
         }
@@ -353,18 +356,21 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             *count += 1;
         }
 
-        let faults = run.summary.injections.iter();
-        let faults = faults.filter(|(kind, counts)| {
-            kind.depends_on_the_server() && counts.verified + counts.failed > 0
-        });
-        for (kind, counts) in faults {
-            let mut effects = self.effects();
-            if counts.verified == 0 && !effects.contains_key(kind) {
+        let mut all_misses = self.misses();
+        for (kind, counts) in &run.summary.injections {
+            if counts.verified > 0 {
+                all_misses.insert(*kind, None);
+            }
+            let Some(misses) = all_misses.entry(*kind).or_insert(Some(0)) else {
+                continue;
+            };
+            let was_futile = kind.is_futile_after(*misses);
+            *misses += counts.failed;
+            if !was_futile && kind.is_futile_after(*misses) {
                 console::tell(&format!(
                     "{kind} took no effect on this server, so the hunt drops it"
                 ));
             }
-            *effects.entry(*kind).or_default() |= counts.verified > 0;
         }
     }
 
@@ -374,8 +380,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn effects(&self) -> MutexGuard<'_, BTreeMap<FaultKind, bool>> {
-        self.effects.lock().unwrap_or_else(PoisonError::into_inner)
+    fn misses(&self) -> MutexGuard<'_, BTreeMap<FaultKind, Option<u64>>> {
+        self.misses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -186,6 +186,19 @@ fn a_fault_under_which_no_write_fails_does_not_count() {
     }
 }
 
+#[cfg(slow_tests)]
+#[test]
+fn a_fault_that_has_missed_once_is_tried_again() {
+    let misses = ("write-failure", "do = 'fail-writes', skip = 100000");
+    let faults = [&[misses], SHORT_WRITE_AND_KILL].concat();
+    let Some(folder) = server("virtual", &faults) else {
+        return;
+    };
+    change(folder.path(), "server.py", "== len(line)", "> 0");
+    let run = typed(folder.path(), "run").exits_with(1);
+    run.says(&["JSONDecodeError"]);
+}
+
 #[test]
 fn a_fault_that_fails_no_write_is_refused() {
     let fault = [("write-failure", "do = 'fail-writes', times = 0")];
