@@ -166,7 +166,7 @@ fn a_crash_after_the_heal_is_not_excused_once_the_server_has_written_again() {
     let goes_on = "threading.Timer(2.5, os.abort).start(); raise OSError";
     change(folder, "server.py", "os._exit(1)", goes_on);
     let run = typed(folder, "run").exits_with(1);
-    run.says(&["SIGABRT"]);
+    run.says(&["signal 6"]);
 }
 
 #[cfg(slow_tests)]
