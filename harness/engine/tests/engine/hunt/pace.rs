@@ -71,8 +71,9 @@ fn most_runs_have_a_calm_rate_unless_the_lab_or_the_scenario_needs_an_even_load(
             .filter(|seed| plan(&hunt, *seed).keys().calm_rate.is_some())
             .count()
     };
-    // The usual run, the backlog and the run without faults are among those with an even load.
-    assert!((16..=17).contains(&calm_runs("")), "{}", calm_runs(""));
+    // Two runs are dealt an even load. Those with the rate of `run`, a backlog or the least share
+    // of updates have one too.
+    assert!((15..=17).contains(&calm_runs("")), "{}", calm_runs(""));
     for scenario in [
         "lab = 'process'",
         "nemesis = 'none'",
