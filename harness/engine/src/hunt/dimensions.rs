@@ -115,7 +115,7 @@ const KINDS: &[(Kinds, Cards)] = &[
     (Kinds::One(PAUSES), Cards::new(0, 1)),
     (Kinds::One(CUTS), Cards::new(1, 1)),
     (Kinds::One(KILLS), Cards::new(1, 1)),
-    // A simulation needs no such run, because its many warm-ups have no fault.
+    // In a simulation, only the warm-ups are without faults.
     (Kinds::None, Cards::new(1, 0)),
 ];
 const LENGTHS: &[(FaultLength, Cards)] = &[
