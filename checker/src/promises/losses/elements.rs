@@ -109,19 +109,30 @@ fn read_one_by_one<'a>(key: &KeyOperations<'a>) -> Option<FinalReads<'a>> {
     let reads: Vec<_> = reads
         .filter(|(number, _)| key.follows_updates(*number))
         .collect();
-    let empty = reads
-        .iter()
-        .filter(|(_, read)| returned_value(read) == ValueId::NULL);
-    let end = empty.filter_map(|(_, read)| offset(key, read)).min()?;
-    let offsets: FxHashSet<usize> = reads
-        .iter()
-        .filter_map(|(_, read)| offset(key, read))
-        .collect();
-    let is_whole = (0..end).all(|offset| offsets.contains(&offset));
-    if !is_whole {
-        return None;
+
+    let mut filled = FxHashSet::default();
+    for (_, read) in &reads {
+        if returned_value(read) != ValueId::NULL {
+            filled.extend(offset(key, read));
+        }
     }
-    FinalReads::of(key, &reads)
+    let end = (0..).find(|offset| !filled.contains(offset))?;
+
+    // Only a read that reached the end lacks an append. One that found an earlier entry says
+    // nothing about it, however late it came.
+    let mut last_empty = None;
+    let mut last_whole = None;
+    for &(number, read) in &reads {
+        if read.argument == ValueId::ABSENT {
+            last_whole = Some(number);
+        } else if returned_value(read) == ValueId::NULL
+            && offset(key, read).is_some_and(|offset| offset <= end)
+        {
+            last_empty = Some(number);
+        }
+    }
+    let last = last_empty?.max(last_whole.unwrap_or(0));
+    FinalReads::ending_with(last, key, &reads)
 }
 
 fn offset(key: &KeyOperations<'_>, read: &Row) -> Option<usize> {

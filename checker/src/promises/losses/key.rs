@@ -39,7 +39,7 @@ pub(super) struct FinalReads<'a> {
     /// When the first final read was called. All of them must show the updates that had returned by
     /// then.
     pub(super) first_call: Position,
-    /// The operation number of the last final read.
+    /// The operation number of the last final read that would have shown a missing update.
     pub(super) last: u32,
     /// Whether that read came at the end of the history. An earlier one can show that an update
     /// survived, but what it lacks may have come back unread.
@@ -92,7 +92,8 @@ impl<'a> KeyOperations<'a> {
                 return None;
             }
         }
-        FinalReads::of(self, &reads)
+        let last = reads.iter().map(|(number, _)| *number).max()?;
+        FinalReads::ending_with(last, self, &reads)
     }
 
     /// Whether an operation was called after the last update and the last fault of the history.
@@ -118,8 +119,11 @@ impl<'a> KeyOperations<'a> {
 }
 
 impl<'a> FinalReads<'a> {
-    pub(super) fn of(key: &KeyOperations<'a>, reads: &[(u32, &'a Row)]) -> Option<Self> {
-        let last = reads.iter().map(|(number, _)| *number).max()?;
+    pub(super) fn ending_with(
+        last: u32,
+        key: &KeyOperations<'a>,
+        reads: &[(u32, &'a Row)],
+    ) -> Option<Self> {
         Some(FinalReads {
             first_call: reads.iter().map(|(_, row)| row.called).min()?,
             last,
@@ -131,6 +135,9 @@ impl<'a> FinalReads<'a> {
     /// Whether `update` may still have been on its way to the nodes that were read. A run makes
     /// its final reads as soon as its last call has returned, and a follower is then a moment
     /// behind. An update that a fault follows has had the time of that fault.
+    ///
+    /// One late read is enough to show a loss. Under a promise with a quiet time, the first of
+    /// these reads may be one of the workload's, long before the deliberate ones.
     pub(super) fn come_too_soon_after(&self, update: u32, key: &KeyOperations<'_>) -> bool {
         if !key.setting.has_final_reads || !key.follows_faults(update) {
             return false;

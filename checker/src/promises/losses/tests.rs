@@ -155,6 +155,28 @@ fn a_run_has_not_lost_an_update_that_may_still_be_on_its_way() {
 }
 
 #[test]
+fn only_a_late_read_that_could_show_an_update_makes_it_lost() {
+    let lost = |reads: &str| {
+        let script = format!("0 append 7; 0 append 8; {reads}");
+        let history = paced_history(Model::Log, &script, Duration::from_millis(250));
+        let run = Setting {
+            has_final_reads: true,
+            ..Setting::default()
+        };
+        let history = CompactHistory::of(Model::Log, &history);
+        losses(&history, run).unwrap().lost
+    };
+
+    // The first two reads begin within a second of the last append, and the others later.
+    let early = "1 read 0 -> 7; 1 read 1 -> null";
+    assert_eq!(lost(&format!("{early}; 2 read 0 -> 7")), 0);
+    assert_eq!(lost(&format!("{early}; 2 read 5 -> null")), 0);
+    assert_eq!(lost(&format!("{early}; 2 read 1 -> null")), 1);
+    assert_eq!(lost(&format!("{early}; 2 read -> [7]")), 1);
+    assert_eq!(lost("1 read -> [7]; 2 read -> [7]; 3 read -> [7]"), 1);
+}
+
+#[test]
 fn a_read_that_overlaps_the_last_update_is_not_final() {
     let overlapping = "0 add 1; 0 add 2; &1 read -> []";
     assert_eq!(counts(Model::Set, overlapping), [2, 2, 0, 0]);
