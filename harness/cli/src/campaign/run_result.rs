@@ -9,7 +9,7 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::{Length, Served, failover_in};
 use testimony_engine::proof::Unchecked;
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{CodeSample, NodeName, RunSpec, RunSummary};
+use testimony_engine::{CodeSample, NodeName, Recovery, RunSpec, RunSummary};
 use testimony_report::{HarmKind, Report, RunFacts, RunOutcome, Violation, counted};
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
@@ -69,6 +69,9 @@ pub(crate) struct RunResult {
     /// See [`testimony_report::Report::restarts`]. It is 0 for a run in memory.
     pub(crate) restarts: u64,
     pub(crate) has_judged_majorities: bool,
+    /// Whether the run probed the nodes although its plan lists every call.
+    #[serde(default)]
+    pub(crate) has_unlisted_probes: bool,
     pub(crate) coverage: OwnCoverage,
     pub(crate) strikes: StrikeLog,
     /// How many faults were triggered by events, if the run ended before it wrote their log.
@@ -153,6 +156,7 @@ impl RunResult {
             summary: RunSummary::default(),
             restarts: 0,
             has_judged_majorities: false,
+            has_unlisted_probes: false,
             coverage: OwnCoverage::default(),
             virtual_micros: 0,
             failover: None,
@@ -320,6 +324,7 @@ impl RunResult {
             summary: run.simulated.summary.clone(),
             strikes: run.strikes.take().unwrap_or_default(),
             served: run.served,
+            has_unlisted_probes: run.ending.observations.has_unlisted_probes,
             log: std::mem::take(&mut run.log),
             ..RunResult::broken(id, String::new())
         }
@@ -356,6 +361,7 @@ impl RunResult {
             proofs: Proofs::of(&run.decision),
             has_excused_finding: run.decision.has_excused_finding(),
             served: run.served,
+            has_unlisted_probes: has_unlisted_probes(run.plan(), &report),
             is_interrupted: run.is_interrupted(),
             sample: run.sample(),
             rendered: Some(RenderedRun::render(run)),
@@ -436,6 +442,23 @@ impl RunResult {
         }
         kinds.join(", ")
     }
+}
+
+/// Whether a recorded run probed the nodes although its plan lists every call.
+fn has_unlisted_probes(plan: &RunSpec, report: &Report<'_>) -> bool {
+    let Some(run) = &report.run else {
+        return false;
+    };
+    if let Some(ending) = run.ending {
+        return ending.observations.has_unlisted_probes;
+    }
+
+    // Old plans of the virtual lab write no `ending.json`. Only an outcome shows their probes.
+    let has_outcome = matches!(
+        run.summary.recovery,
+        Recovery::Recovered { .. } | Recovery::NotRecovered { .. }
+    );
+    has_outcome && plan.script.as_ref().is_some_and(|script| !script.probes)
 }
 
 fn micros(time: Duration) -> u64 {

@@ -95,6 +95,7 @@ impl Conductor {
             // No listed update has taken effect, so probes have to show that the nodes serve.
             if is_past_deadline || !self.processes.any_open() {
                 calls.turn_to_probes();
+                self.monitor.observations().has_unlisted_probes = true;
                 self.deadline = self.now + self.plan.recovery;
             }
         } else if calls.probes {

@@ -48,6 +48,9 @@ pub struct Observations {
     /// The injections that only served to leave a bare majority.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub absences: BTreeSet<u64>,
+    /// Whether the run probed the nodes although its plan lists every call.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_unlisted_probes: bool,
     /// What the run could not look at.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<Unchecked>,

@@ -91,6 +91,7 @@ pub(crate) struct Outcome {
     pub(crate) majorities: Option<MajorityRecord>,
     /// The injections that only served to leave a bare majority.
     pub(crate) absences: BTreeSet<u64>,
+    pub(crate) has_unlisted_probes: bool,
     /// When each injection of the plan or a trigger was verified, and when each heal was.
     pub(crate) began: BTreeMap<u64, Nanos>,
     pub(crate) ended: BTreeMap<u64, Nanos>,
@@ -202,6 +203,7 @@ pub(crate) fn run(plan: &Plan, options: &Options) -> Outcome {
     lab.out.majorities = seen.majorities;
     lab.out.began.retain(|id, _| !seen.absences.contains(id));
     lab.out.absences = seen.absences;
+    lab.out.has_unlisted_probes = seen.has_unlisted_probes;
     lab.out.ended_at = lab.now;
     lab.out.still_broken = lab.active;
     lab.out
@@ -242,6 +244,7 @@ impl<'a> Lab<'a> {
                 findings: Vec::new(),
                 majorities: None,
                 absences: BTreeSet::new(),
+                has_unlisted_probes: false,
                 began: BTreeMap::new(),
                 ended: BTreeMap::new(),
                 steps: 0,

@@ -104,6 +104,20 @@ fn a_shrunk_plan_probes_the_nodes_unless_a_listed_update_has_completed() {
 }
 
 #[test]
+fn a_run_records_the_probes_that_its_plan_does_not_ask_for() {
+    let has_unlisted_probes = |plan: &Plan| lab::run(plan, &lab::options(1)).has_unlisted_probes;
+    let write = listed(vec![call(0, 0, "n1", "write", Some("1"))]);
+    assert!(!has_unlisted_probes(&shrunk(&write)));
+
+    let mut read = listed(vec![call(0, 0, "n1", "read", None)]);
+    assert!(!has_unlisted_probes(&read));
+    assert!(has_unlisted_probes(&shrunk(&read)));
+
+    read.script.as_mut().unwrap().probes = true;
+    assert!(!has_unlisted_probes(&shrunk(&read)));
+}
+
+#[test]
 fn the_probes_of_a_shrunk_plan_write_no_value_that_it_lists() {
     let mut plan = listed(vec![call(0, 0, "n1", "write", Some("70"))]);
     plan.script.as_mut().unwrap().probes = true;

@@ -5,7 +5,7 @@
 
 use testimony_engine::finding::{Finding, FindingKind, Symptom};
 use testimony_engine::plan::Until;
-use testimony_engine::{Plan, Recovery, RunSpec, RunSummary};
+use testimony_engine::{Plan, RunSpec};
 
 use crate::judge::decided_run::proofs::Proofs;
 
@@ -111,30 +111,11 @@ fn without(requirement: Requirement, mut plan: RunSpec) -> Option<RunSpec> {
     Some(plan)
 }
 
-/// Whether a fixed system could pass this smaller plan: its run met every other condition for a
-/// pass, and made no probe calls that the plan leaves out.
-pub(super) fn could_pass(plan: &RunSpec, proofs: &Proofs, summary: &RunSummary) -> bool {
-    proofs.missed.is_empty() && !has_unlisted_probes(plan, summary)
-}
-
-/// Whether the run probed the nodes although its plan lists every call. If such a run counted, the
-/// shrinker would remove every listed call and let the probes find the bug.
-fn has_unlisted_probes(plan: &RunSpec, summary: &RunSummary) -> bool {
-    let Some(script) = &plan.script else {
-        return false;
-    };
-    if script.probes {
-        return false;
-    }
-
-    match summary.recovery {
-        Recovery::Recovered { .. } | Recovery::NotRecovered { .. } => true,
-        // A finding ends the probes before they have an outcome. They then show only in the number
-        // of calls, which also counts the final reads.
-        Recovery::NotAsked | Recovery::NotReached => {
-            !plan.has_final_reads() && summary.invoked() > script.calls.len() as u64
-        }
-    }
+/// Whether a fixed system could pass a smaller plan: its run met every other condition for a pass,
+/// and made no probe calls that the plan leaves out. If such a run counted, the shrinker would
+/// remove every listed call and let the probes find the bug.
+pub(super) fn could_pass(proofs: &Proofs, has_unlisted_probes: bool) -> bool {
+    proofs.missed.is_empty() && !has_unlisted_probes
 }
 
 #[cfg(test)]

@@ -220,7 +220,7 @@ impl<'a> SimulatedTrials<'a> {
         let verdict = simulation::judge(plan, run.clone(), &self.limits.for_verdict());
 
         // A smaller plan is of no use if even a fixed system would fail it.
-        if !fairness::could_pass(plan, &verdict.proofs, &run.simulated.summary) {
+        if !fairness::could_pass(&verdict.proofs, run.ending.observations.has_unlisted_probes) {
             return None;
         }
 

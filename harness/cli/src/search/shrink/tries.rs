@@ -388,7 +388,7 @@ fn try_plan(
         Err(_) => Vec::new(),
     };
     let is_shown = symptom.is_shown(run.signature.as_deref(), &findings, || run.harm);
-    if !is_shown || !fairness::could_pass(plan, &run.proofs, &run.summary) {
+    if !is_shown || !fairness::could_pass(&run.proofs, run.has_unlisted_probes) {
         disk::remove(folder)?;
         return Ok(None);
     }
