@@ -68,11 +68,6 @@ impl Hunter {
         if is_failover_postponed {
             self.run_seeds(setup, runner, SeedShare::OnePerWorker)?;
             self.measure_failover(setup, runner, &mut cache)?;
-            // The line before the first seeds has named the default.
-            if let Some(failover) = cache.failover() {
-                let failover = span::format(failover);
-                console::progress(&format!("the failover was measured as {failover}"));
-            }
         }
         if needs_sample {
             self.run_seeds_before_sample(setup, runner)?;
@@ -207,6 +202,8 @@ impl Hunter {
             if let Some(failover) = measured {
                 setup.hunt.set_failover(failover);
                 cache.keep_failover(failover);
+                let failover = span::format(failover);
+                console::progress(&format!("the failover was measured as {failover}"));
                 return Ok(());
             }
         }
