@@ -17,7 +17,7 @@ use std::time::Duration;
 use crate::chance::Chance;
 use crate::plan::{Plan, PlannedCall, RunSpec, Script};
 
-pub use cuts::{likely_cuts, with_only_injections};
+pub use cuts::{CutKind, likely_cuts, likely_cuts_with_kinds, with_only_injections};
 pub use ddmin::ddmin;
 pub use excerpt::excerpt;
 

@@ -4,6 +4,7 @@
 //! plan that still has the right one therefore shows its race more often.
 
 use testimony_engine::plan::virtual_lab::CodeAddress;
+use testimony_engine::shrink::CutKind;
 use testimony_engine::{Plan, ThreadHold};
 
 use crate::campaign::races::with_breakpoints;
@@ -19,7 +20,7 @@ const HITS_MAX: u64 = 40;
 
 /// The candidate plan without any breakpoint, if the run has some. A hunt gives them to all its
 /// runs, and most findings need none.
-pub(super) fn without_any(run: &DecidedRun) -> Option<(&'static str, Plan)> {
+pub(super) fn without_any(run: &DecidedRun) -> Option<(CutKind, Plan)> {
     if run.plan().virtual_lab().breakpoints().is_empty() {
         return None;
     }
@@ -28,7 +29,7 @@ pub(super) fn without_any(run: &DecidedRun) -> Option<(&'static str, Plan)> {
 
 /// Candidate plans without any breakpoint, with one that was hit shortly before the finding, and
 /// with a part of them.
-pub(super) fn cuts(run: &DecidedRun) -> Vec<(&'static str, Plan)> {
+pub(super) fn cuts(run: &DecidedRun) -> Vec<(CutKind, Plan)> {
     let all = run.plan().virtual_lab().breakpoints();
     let report = run.report();
     let holds = report.holds_before_finding();
@@ -56,9 +57,9 @@ pub(super) fn cuts(run: &DecidedRun) -> Vec<(&'static str, Plan)> {
     cuts
 }
 
-fn with_only(run: &DecidedRun, breakpoints: Vec<CodeAddress>) -> (&'static str, Plan) {
+fn with_only(run: &DecidedRun, breakpoints: Vec<CodeAddress>) -> (CutKind, Plan) {
     let plan = with_breakpoints(run.plan(), breakpoints);
-    ("breakpoints", plan.into_plan())
+    (CutKind::Breakpoints, plan.into_plan())
 }
 
 /// The breakpoints of the last holds, the latest first.
@@ -76,7 +77,7 @@ fn last_breakpoints(holds: &[ThreadHold]) -> Vec<CodeAddress> {
 ///
 /// A breakpoint inside a lock is hit wherever the lock is taken, and most of those holds only delay
 /// a call. If one hold alone shows the finding, it is inside the race's window.
-pub(super) fn single_holds(run: &DecidedRun) -> Vec<(&'static str, Plan)> {
+pub(super) fn single_holds(run: &DecidedRun) -> Vec<(CutKind, Plan)> {
     let holds = run.report().holds_before_finding().len() as u64;
     if holds < 2 || run.plan().virtual_lab().hit.is_some() {
         return Vec::new();
@@ -87,5 +88,5 @@ pub(super) fn single_holds(run: &DecidedRun) -> Vec<(&'static str, Plan)> {
         let plan = run.plan();
         plan.with_virtual_lab(|settings| settings.hit = Some(hit))
     };
-    Vec::from_iter(hits.map(|hit| ("holds", with_hit(hit).into_plan())))
+    Vec::from_iter(hits.map(|hit| (CutKind::Holds, with_hit(hit).into_plan())))
 }

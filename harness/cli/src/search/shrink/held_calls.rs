@@ -3,12 +3,13 @@
 //! A fault at a fixed time almost never lands just before a sync or a rename, so these plans keep
 //! one trigger and drop the other faults.
 
+use testimony_engine::shrink::CutKind;
 use testimony_engine::trigger::{EventPattern, Trigger};
 use testimony_engine::{Plan, RunSpec};
 
 /// Candidate plans that each keep only one trigger on a system call, and no other fault. First each
 /// trigger fires once, and then as often as before.
-pub(super) fn cuts(plan: &RunSpec) -> Vec<(&'static str, Plan)> {
+pub(super) fn cuts(plan: &RunSpec) -> Vec<(CutKind, Plan)> {
     let alone = |trigger: Trigger| {
         let mut spec = plan.clone();
         spec.change_keys(|keys| keys.triggers = vec![trigger]);
@@ -25,5 +26,5 @@ pub(super) fn cuts(plan: &RunSpec) -> Vec<(&'static str, Plan)> {
         trigger
     });
     let smaller = once.chain(holding).map(alone).filter(|cut| *cut != **plan);
-    smaller.map(|cut| ("injections", cut)).collect()
+    smaller.map(|cut| (CutKind::Injections, cut)).collect()
 }

@@ -9,7 +9,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_engine::shrink::{likely_cuts, with_only_injections};
+use testimony_engine::shrink::{CutKind, likely_cuts_with_kinds, with_only_injections};
 use testimony_engine::{Plan, RunSpec};
 
 use super::symptom::Symptom;
@@ -187,7 +187,7 @@ fn try_named_faults(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
     }
 
     let listed = with_strikes(&RunSpec::try_from(until_finding(tries))?, log);
-    plans.extend(with_only_injections(&listed, &named).map(|plan| ("injections", plan)));
+    plans.extend(with_only_injections(&listed, &named).map(|plan| (CutKind::Injections, plan)));
     tries.try_candidates(&plans, 1)?;
     Ok(())
 }
@@ -219,7 +219,7 @@ fn shrink_coarsely(tries: &mut ShrinkSearch<'_>, rounds: &[u64]) -> Result<(), F
         && !tries.allowance.is_spent()
     {
         let mut cuts = coarse_cuts(tries)?;
-        cuts.sort_by_key(|(what, _)| fruitless.contains(what));
+        cuts.sort_by_key(|(kind, _)| fruitless.contains(kind));
 
         tries.allowance.begin_stage(patience(&tries.best, times));
         let Some(index) = tries.try_candidates(&cuts, times)? else {
@@ -229,9 +229,9 @@ fn shrink_coarsely(tries: &mut ShrinkSearch<'_>, rounds: &[u64]) -> Result<(), F
         round = round.saturating_sub(1);
 
         let (missed, rest) = cuts.split_at(index);
-        for (what, _) in missed {
-            if rest.iter().all(|(other, _)| other != what) {
-                fruitless.insert(*what);
+        for (kind, _) in missed {
+            if rest.iter().all(|(other, _)| other != kind) {
+                fruitless.insert(*kind);
             }
         }
     }
@@ -239,17 +239,19 @@ fn shrink_coarsely(tries: &mut ShrinkSearch<'_>, rounds: &[u64]) -> Result<(), F
 }
 
 /// The candidates for one coarse step, the likeliest first.
-fn coarse_cuts(tries: &ShrinkSearch<'_>) -> Result<Vec<(&'static str, Plan)>, Failure> {
+fn coarse_cuts(tries: &ShrinkSearch<'_>) -> Result<Vec<(CutKind, Plan)>, Failure> {
     let best = tries.best.plan();
     let brief = until_finding(tries);
     let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
 
     let mut cuts = breakpoints::cuts(&tries.best);
     cuts.extend(held_calls::cuts(best));
-    cuts.extend(without_failed_faults(&listed, &tries.best).map(|plan| ("injections", plan)));
-    cuts.extend(likely_cuts(&listed));
-    cuts.extend((listed != brief).then_some(("triggers", listed)));
-    cuts.extend((brief.time + best.call_timeout < best.time).then_some(("time", brief)));
+    cuts.extend(
+        without_failed_faults(&listed, &tries.best).map(|plan| (CutKind::Injections, plan)),
+    );
+    cuts.extend(likely_cuts_with_kinds(&listed));
+    cuts.extend((listed != brief).then_some((CutKind::Triggers, listed)));
+    cuts.extend((brief.time + best.call_timeout < best.time).then_some((CutKind::Time, brief)));
     Ok(cuts)
 }
 

@@ -116,7 +116,7 @@ impl<'a> ShrinkSearch<'a> {
     /// the new best. Returns the index of its plan in `labelled_plans`, if there is one.
     pub(super) fn try_candidates(
         &mut self,
-        labelled_plans: &[(&str, Plan)],
+        labelled_plans: &[(impl AsRef<str>, Plan)],
         runs_per_plan: u64,
     ) -> Result<Option<usize>, Failure> {
         let candidates = self.usable_candidates(labelled_plans);
@@ -138,11 +138,15 @@ impl<'a> ShrinkSearch<'a> {
     }
 
     /// Prepares the plans for running, and leaves out those that cannot show the finding.
-    fn usable_candidates<'p>(&self, plans: &[(&'p str, Plan)]) -> Vec<SmallerPlan<'p>> {
+    fn usable_candidates<'p>(&self, plans: &'p [(impl AsRef<str>, Plan)]) -> Vec<SmallerPlan<'p>> {
         let mut candidates = Vec::new();
         for (index, (label, plan)) in plans.iter().enumerate() {
             if let Some(plan) = self.symptom.original.fit(plan) {
-                candidates.push(SmallerPlan { index, label, plan });
+                candidates.push(SmallerPlan {
+                    index,
+                    label: label.as_ref(),
+                    plan,
+                });
             }
         }
         candidates

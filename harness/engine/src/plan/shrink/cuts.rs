@@ -13,9 +13,54 @@ use crate::plan::{Plan, RunSpec};
 /// that is longer.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
+/// What a cut takes from a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[doc(hidden)]
+pub enum CutKind {
+    Injections,
+    Time,
+    Keys,
+    Nodes,
+    OneProcess,
+    Processes,
+    Triggers,
+    Breakpoints,
+    Holds,
+}
+
+impl CutKind {
+    /// The name of this step in the lines of progress.
+    fn label(self) -> &'static str {
+        match self {
+            CutKind::Injections => "injections",
+            CutKind::Time => "time",
+            CutKind::Keys => "keys",
+            CutKind::Nodes => "nodes",
+            CutKind::OneProcess => "one process",
+            CutKind::Processes => "processes",
+            CutKind::Triggers => "triggers",
+            CutKind::Breakpoints => "breakpoints",
+            CutKind::Holds => "holds",
+        }
+    }
+}
+
+impl AsRef<str> for CutKind {
+    fn as_ref(&self) -> &str {
+        self.label()
+    }
+}
+
 /// Lists cut-down versions of a failing test plan, those most likely to still fail first. Each has
 /// a label for what was reduced. `plan` should end soon after its failure.
 pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
+    let cuts = likely_cuts_with_kinds(plan).into_iter();
+    cuts.map(|(kind, cut)| (kind.label(), cut)).collect()
+}
+
+/// As [`likely_cuts`], with the kind of each cut in place of its label.
+#[doc(hidden)]
+pub fn likely_cuts_with_kinds(plan: &Plan) -> Vec<(CutKind, Plan)> {
     // The spec is the same plan with its additional settings parsed.
     let spec = RunSpec::of(plan);
     // Keys and clients can be reduced only if neither a script nor a program dictates the calls.
@@ -24,39 +69,39 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
 
     // Listed calls cannot follow the control of the majorities, which few findings need.
     if spec.take_away().is_some() {
-        candidates.push(("injections", spec.without_take_away()));
+        candidates.push((CutKind::Injections, spec.without_take_away()));
     }
 
     // Try the last few faults first, because they cause most failures.
     for smaller in with_only_last_faults(&spec) {
-        candidates.push(("injections", smaller));
+        candidates.push((CutKind::Injections, smaller));
     }
-    candidates.push(("time", with_idle_time_trimmed(&spec)));
+    candidates.push((CutKind::Time, with_idle_time_trimmed(&spec)));
     if generates_calls {
         let mut one_key = plan.clone();
         one_key.workload.keys = 1;
-        candidates.push(("keys", one_key));
+        candidates.push((CutKind::Keys, one_key));
     }
 
     for smaller in without_each_chunk_of_faults(&spec) {
-        candidates.push(("injections", smaller));
+        candidates.push((CutKind::Injections, smaller));
     }
     // Remove two nodes at once, so that a cluster of odd size stays odd.
     if let Some(smaller) = without_last_two_nodes(plan) {
-        candidates.push(("nodes", smaller));
+        candidates.push((CutKind::Nodes, smaller));
     }
     if generates_calls {
-        // Each client is a "process" in the recorded history, hence the label.
+        // Each client is a process in the recorded history.
         let mut one_client = plan.clone();
         one_client.clients = 1;
-        candidates.push(("one process", one_client));
+        candidates.push((CutKind::OneProcess, one_client));
 
         let mut fewer_clients = plan.clone();
         fewer_clients.clients /= 2;
-        candidates.push(("processes", fewer_clients));
+        candidates.push((CutKind::Processes, fewer_clients));
     }
     if let Some(shorter) = with_time_after_faults_halved(plan) {
-        candidates.push(("time", shorter));
+        candidates.push((CutKind::Time, shorter));
     }
 
     keep_valid_and_distinct(candidates, plan)
@@ -123,13 +168,13 @@ fn with_time_after_faults_halved(plan: &Plan) -> Option<Plan> {
 
 /// Keeps the valid candidates that differ from the `original` and from all earlier ones.
 fn keep_valid_and_distinct(
-    candidates: Vec<(&'static str, Plan)>,
+    candidates: Vec<(CutKind, Plan)>,
     original: &Plan,
-) -> Vec<(&'static str, Plan)> {
-    let mut kept: Vec<(&str, Plan)> = Vec::new();
-    for (label, plan) in candidates {
+) -> Vec<(CutKind, Plan)> {
+    let mut kept: Vec<(CutKind, Plan)> = Vec::new();
+    for (kind, plan) in candidates {
         if plan != *original && is_valid(&plan) && kept.iter().all(|(_, known)| *known != plan) {
-            kept.push((label, plan));
+            kept.push((kind, plan));
         }
     }
     kept
