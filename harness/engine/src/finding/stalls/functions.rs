@@ -40,7 +40,11 @@ impl FunctionLapses {
             return;
         }
 
-        let lapse = self.0.entry(function.name().to_owned()).or_default();
+        // This runs for every call, and `entry` would copy the name each time.
+        let lapse = match self.0.get_mut(function.name()) {
+            Some(lapse) => lapse,
+            None => self.0.entry(function.name().to_owned()).or_default(),
+        };
         lapse.open_calls += 1;
         lapse.uncalled_for = Duration::ZERO;
     }
