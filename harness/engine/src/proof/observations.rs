@@ -93,6 +93,25 @@ pub enum Unchecked {
     Swaps,
 }
 
+impl Unchecked {
+    /// Whether one run that lacks this check shows that all runs lack it. Any other check counts as
+    /// made once some run has made it.
+    pub fn holds_for_all_runs(&self) -> bool {
+        match self {
+            // A run whose members do not change is silent about voters, and has not checked them.
+            Unchecked::Voters => true,
+            Unchecked::Invariants
+            | Unchecked::Logs
+            | Unchecked::Rule(_)
+            | Unchecked::Replicas
+            | Unchecked::CatchingUp
+            | Unchecked::Progress
+            | Unchecked::Learners
+            | Unchecked::Swaps => false,
+        }
+    }
+}
+
 /// The calls of one function to nodes that had served since the last fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]

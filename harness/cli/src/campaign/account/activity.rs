@@ -104,12 +104,16 @@ impl Activity {
         }
     }
 
-    /// Keeps the checks that both sides missed. For the check of voters one side is enough, because
-    /// only a run whose members change can notice that voters are not shown.
+    /// Keeps the checks that both sides missed, and those for which one side is enough.
     fn merge_missing_checks(&mut self, theirs: &BTreeSet<Unchecked>) {
         let ours = self.unchecked.get_or_insert_with(|| theirs.clone());
-        ours.retain(|check| theirs.contains(check) || *check == Unchecked::Voters);
-        ours.extend(theirs.get(&Unchecked::Voters).cloned());
+        ours.retain(|check| theirs.contains(check) || check.holds_for_all_runs());
+        ours.extend(
+            theirs
+                .iter()
+                .filter(|check| check.holds_for_all_runs())
+                .cloned(),
+        );
     }
 
     /// The availability, if any client has called.
