@@ -120,7 +120,8 @@ pub(super) struct Injections {
     lag: Option<Lag>,
     /// Since when a majority that has to make progress has completed no update.
     pub(super) stalled_since: Option<Nanos>,
-    /// Whether the planned faults wait, because the cluster has stopped serving by itself.
+    /// Whether the planned faults wait for a silence to end, since a fault could cure it: the
+    /// cluster has stopped serving by itself, or a node has and a restart is due.
     pub(super) is_held: bool,
     pub(super) allowed_restarts: Restarts,
     /// The kinds of faults whose heal restarts the nodes that they hit.
