@@ -42,11 +42,12 @@ fn neither_first(
             .iter()
             .find_map(|facts| facts.lacks_change(first, then))
     };
-    pairs(reads).find_map(|(read, other)| { let first = lacks(read, other)?;
-let second = lacks(other, read)?;
+    pairs(reads).find_map(|(read, other)| {
+        let first = lacks(read, other)?;
+        let second = lacks(other, read)?;
         let headline = format!(
-            "{} and {}, but neither can have been first: no process can have {first} after the read of {}, \
-             or {second} after the read of {}",
+            "{} and {}, but neither can have been first: no process can have {first} after the \
+             read of {}, or {second} after the read of {}",
             scene.describe_with_time(read),
             scene.describe_with_time(other),
             scene.words.process(read),
