@@ -11,13 +11,13 @@
 //! alike, and none asks whether the history would be linearizable if it were read otherwise.
 
 mod extras;
-mod glance;
+mod file_statistics;
+mod interpreted;
+mod interpreter;
 mod messages;
 mod outcomes;
 pub(crate) mod packed;
-mod raw;
 mod rules;
-mod settled;
 mod times;
 mod transactions;
 mod unpacking;
@@ -30,15 +30,15 @@ use testimony_core::{Model, ReadError, ReadProblem};
 
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Named;
+pub(crate) use interpreted::Interpreted;
+pub(crate) use interpreter::{Interpreter, RecordShape};
 pub(crate) use outcomes::SuggestedOutcome;
-pub(crate) use raw::{Interpreter, RecordShape};
 pub(crate) use rules::clients::{is_known, names_fault};
 pub(crate) use rules::keys::KeyedValueHint;
 pub(crate) use rules::roles::is_blank;
 pub(crate) use rules::synonyms::{
     has_result, is_read, known, looks_up, removes, store_command_function, writes,
 };
-pub(crate) use settled::Interpreted;
 pub(crate) use transactions::{is_transaction, unnamed_process};
 pub(crate) use unpacking::{Events, UnclearFailures, Unpacker};
 

@@ -2,6 +2,6 @@
 
 pub(crate) mod definition;
 pub(crate) mod fields;
-pub(crate) mod gather;
 pub(crate) mod options;
 pub(crate) mod outcomes;
+pub(crate) mod recording_builder;

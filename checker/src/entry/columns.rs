@@ -5,8 +5,8 @@
 //! them a few times, so nothing here makes an object of one. What no fast algorithm covers is
 //! judged as by [`decide_recorded`](crate::decide_recorded).
 
+mod remaining_keys;
 mod replay;
-mod rest;
 mod search;
 
 use testimony_core::{CompactHistory, RecordedHistory, Value};
@@ -29,7 +29,7 @@ use crate::spec::values::canonical;
 use crate::spec::verdict::{
     Algorithm, Exhausted, Judgement, PartitionWitness, Reason, Verdict, Witness,
 };
-use rest::UndecidedKeys;
+use remaining_keys::RemainingKeys;
 use search::{Searched, search};
 
 /// Decides a history in columns against the model that it is of; the same verdicts as
@@ -263,7 +263,7 @@ impl<'a> ColumnCheck<'a> {
             return Decision::linearizable(statistics, move || self.witness(&fast_orders, &[]));
         }
 
-        let remaining = UndecidedKeys::new(self.history, &self.keys, is_undecided, stuck_at);
+        let remaining = RemainingKeys::new(self.history, &self.keys, is_undecided, stuck_at);
         let solution = match remaining.solve(self.initial.as_ref(), &self.budget) {
             Ok(solution) => solution,
             Err(error) => return could_not_check(statistics, error),

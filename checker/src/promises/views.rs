@@ -8,8 +8,8 @@
 mod choices;
 mod graph;
 mod interleaving;
+mod operation_view;
 pub(super) mod rules;
-mod sight;
 
 use std::borrow::Cow;
 
@@ -26,8 +26,8 @@ use crate::spec::partition::narrow;
 use crate::spec::verdict::Reason;
 use choices::{Clause, ClauseStep, ViewChoices};
 use graph::{ViewEdge, ViewGraph};
+use operation_view::{OperationView, Repair};
 use rules::{PromiseRules, spans_keys};
-use sight::{OperationView, Repair};
 
 /// An answer with more possible sources than this hardly ever forces an edge, and is costly to try.
 const FEW_SOURCES: usize = 8;

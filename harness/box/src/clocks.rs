@@ -3,8 +3,8 @@
 //! Times are nanoseconds of the monotonic clock. Programs read it from the shared page without a
 //! stop. Only one thread runs, so the page holds the time of day of that thread's process.
 
-pub(crate) mod day;
 mod vdso;
+pub(crate) mod wall_clock;
 
 use std::time::Duration;
 
@@ -73,7 +73,7 @@ impl Clock {
 
     /// Prepares the shared clock page for the next thread: sets its process's time of day, and
     /// renews its budget of clock readings.
-    pub(crate) fn show(&self, wall_clock: &day::WallClock) {
+    pub(crate) fn show(&self, wall_clock: &wall_clock::WallClock) {
         self.page.set(page::READS_LEFT, READINGS);
         self.page
             .set(page::DAY_OFFSET, wall_clock.offset(self.now()));

@@ -1,6 +1,6 @@
 //! Accounts for each record of a foreign file, and lists the parts that were not understood.
 
-pub(crate) mod doubtful;
+pub(crate) mod ambiguous_name;
 pub(crate) mod ledger;
 pub(crate) mod order;
 mod paths;

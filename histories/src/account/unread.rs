@@ -11,7 +11,7 @@ use testimony_core::pairing::answers::{is_plain_ack, looks_like_failure};
 use testimony_core::words::{lists, words};
 use testimony_core::{Event, Kind, Process, Value};
 
-use super::doubtful::{AmbiguousName, Look, Movement};
+use super::ambiguous_name::{AmbiguousName, Look, Movement};
 use super::ledger::Ledger;
 use super::paths::Paths;
 use super::series::Series;

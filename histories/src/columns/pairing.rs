@@ -27,7 +27,7 @@ use super::batch::{NumberedBatch, Recall};
 use super::rules::ModelRules;
 use crate::columns::row::{Batch, BatchEnd, EventRow, RowProcess};
 use crate::parse::jsonl::{error_on_line, event};
-use crate::reading::gather::Latest;
+use crate::reading::recording_builder::Latest;
 
 /// Builds a compact history from batches of scanned rows.
 pub(crate) struct ColumnPairing {

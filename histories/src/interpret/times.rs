@@ -2,7 +2,7 @@
 
 use testimony_core::ReadError;
 
-use super::raw::{Interpreter, RecordShape};
+use super::interpreter::{Interpreter, RecordShape};
 use crate::account::{Concern, Doubt};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Unit;

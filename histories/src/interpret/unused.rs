@@ -6,12 +6,12 @@ use std::sync::Arc;
 use testimony_core::{Function, Model, Place, ReadError, ReadProblem, Warning};
 
 use super::extras::Extras;
+use super::interpreted::cannot_obey;
+use super::interpreter::{Interpreter, RecordShape};
 use super::outcomes::WordAt;
-use super::raw::{Interpreter, RecordShape};
 use super::rules::clauses::Clauses;
 use super::rules::roles::Role;
 use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, returns_value_or_null, writes};
-use super::settled::cannot_obey;
 use super::unpacking::Events;
 use super::updates::inference::ClauseInference;
 use crate::account::unread::{self, FileFacts, Profile};

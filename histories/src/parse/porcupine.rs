@@ -11,9 +11,9 @@ use testimony_core::{
 };
 
 use crate::parse::edn::{self, Form, FormKind, SyntaxError};
-use crate::reading::gather::RecordingBuilder;
 use crate::reading::options::ReadOptions;
 use crate::reading::outcomes;
+use crate::reading::recording_builder::RecordingBuilder;
 
 /// Parses a log of operations on a compare-and-set register, with lines such as
 /// `INFO  jepsen.util - 3 :invoke :write 2`. Other lines are skipped with a warning. O(n).

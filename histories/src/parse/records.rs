@@ -38,7 +38,7 @@ use crate::reading::definition::Entry;
 use crate::reading::fields::{Named, Part, Unit};
 use crate::reading::options::Format;
 use clock::{Clock, Moment, WrittenTime};
-use event::returns::CallLinks;
+use event::call_links::CallLinks;
 use inference::{SAMPLE, Sample};
 use layout::Layout;
 use outcome::{EMPTY_ERROR, RecordOutcomes};

@@ -3,8 +3,8 @@
 
 mod log_store;
 mod machine;
-mod member;
 mod network;
+mod raft_service;
 mod saved;
 mod storage;
 mod types;
@@ -26,8 +26,8 @@ use crate::server::protocol::{open_log, run_blocking};
 use crate::storage::OpenedLog;
 use log_store::LogStore;
 use machine::Machine;
-use member::RaftService;
 use network::{Message, Network, RpcClient};
+use raft_service::RaftService;
 use storage::Storage;
 use types::{Raft, StorageError};
 

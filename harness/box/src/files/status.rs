@@ -6,7 +6,7 @@ use rustix::fs::Stat;
 use rustix::io::Errno;
 
 use super::{Files, Origin, is_hidden, path_of, path_of_descriptor};
-use crate::clocks::day::WallClock;
+use crate::clocks::wall_clock::WallClock;
 use crate::clocks::{NANOSECOND, START, encode_duration};
 use crate::kernel::register;
 use crate::machine::Machine;

@@ -13,7 +13,7 @@ use super::call::{Call, Wait};
 use super::descriptor::Descriptor;
 use super::mappings::Mappings;
 use crate::clocks::NEVER;
-use crate::clocks::day::WallClock;
+use crate::clocks::wall_clock::WallClock;
 use crate::kernel::tracee::Tracee;
 use crate::machine::scheduler::StableThreadId;
 use crate::terms::requests::{Host, Interception};

@@ -3,7 +3,7 @@
 use rustix::io::{Errno, Result};
 
 use super::children::{ZERO_RUSAGE, family};
-use crate::clocks::day::WallClock;
+use crate::clocks::wall_clock::WallClock;
 use crate::clocks::{MICROSECOND, MILLISECOND, NANOSECOND, SECOND, encode_duration};
 use crate::kernel::size;
 use crate::kernel::tracee::Tracee;

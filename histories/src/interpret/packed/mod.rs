@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap;
 use testimony_core::place::index32;
 use testimony_core::{Columns, Event, Kind, Place, Process, ReadError};
 
-use crate::reading::gather::Latest;
+use crate::reading::recording_builder::Latest;
 pub(crate) use sequences::NAMELESS;
 pub(crate) use tape::Names;
 use tape::Tape;

@@ -6,7 +6,7 @@ use testimony_core::{Header, Place, PlacedEvent, ReadError, ReadProblem, Warning
 use super::line::{self, EventLine};
 use super::reader::{error_on_line, is_blank, is_torn};
 use crate::decode::encoding::BYTE_ORDER_MARK;
-use crate::reading::gather::Latest;
+use crate::reading::recording_builder::Latest;
 
 /// Reads JSON lines as they come. It holds the bytes that were fed and not yet read, and the short
 /// strings that recur; what it makes of a line, and what it refuses, is the same as for

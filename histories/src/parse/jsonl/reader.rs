@@ -7,8 +7,8 @@ use testimony_core::{Header, Order, Place, ReadError, ReadProblem, Recording, Wa
 
 use super::line::{self, EventLine};
 use crate::decode::encoding::BYTE_ORDER_MARK;
-use crate::reading::gather::RecordingBuilder;
 use crate::reading::options::ReadOptions;
+use crate::reading::recording_builder::RecordingBuilder;
 
 /// Parses a history in JSON lines: a header, and then one event on each line. O(n) in its length.
 pub(crate) fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {

@@ -1,6 +1,6 @@
 //! Records of events: calls, and what became of them.
 
-pub(super) mod returns;
+pub(super) mod call_links;
 
 use testimony_core::pairing::answers::looks_like_failure;
 use testimony_core::place::excerpt;

@@ -13,7 +13,7 @@ use testimony_consensus::replica::Servable;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 
-use super::front::HttpServer;
+use super::http_server::HttpServer;
 use super::protocol::{Protocol, RecoveredReplica, ReplicaChannels, run_blocking};
 use crate::error::NodeError;
 use crate::listen::{listen, local_address};

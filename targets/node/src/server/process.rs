@@ -8,7 +8,7 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::Servable;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::front::HttpServer;
+use super::http_server::HttpServer;
 use super::node::{Addresses, Running};
 use super::protocol::Protocol;
 use crate::error::NodeError;

@@ -10,8 +10,8 @@ use testimony_engine::{CodeSample, Draft, span};
 use testimony_report::RunOutcome;
 
 use super::cost::CostMeter;
+use super::measurement_cache::MeasurementCache;
 use super::real_time::RealTimeLab;
-use super::remembered::MeasurementCache;
 use super::repeating::FIRST_RUNS_SEED;
 use super::runs::{FIRST_RUNS_MIN, HuntRuns};
 use super::setup::HuntSetup;

@@ -14,7 +14,7 @@ use testimony_core::{
 
 use super::Conventions;
 use super::extras::Extras;
-use super::glance::FileStatistics;
+use super::file_statistics::FileStatistics;
 use super::messages::Messages;
 use super::outcomes::actual::NullActuals;
 use super::outcomes::swaps::SwapAnswers;

@@ -14,7 +14,7 @@ use testimony_core::{
     Recording, Value, Warning,
 };
 
-use super::raw::{Interpreter, RecordShape};
+use super::interpreter::{Interpreter, RecordShape};
 use super::rules::Rules;
 use super::rules::clients::{ClientNumbers, is_known};
 use super::transactions::{self, rows, start};

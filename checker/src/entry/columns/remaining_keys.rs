@@ -19,7 +19,7 @@ use crate::spec::partition::{Op, Part, Partition, Stall, malformed, too_many};
 use crate::spec::verdict::Reason;
 
 /// The operations on some keys of a history.
-pub(super) struct UndecidedKeys<'a> {
+pub(super) struct RemainingKeys<'a> {
     history: &'a CompactHistory,
     keys: &'a Keys,
     /// By key number: whether the key is to be judged here.
@@ -30,7 +30,7 @@ pub(super) struct UndecidedKeys<'a> {
     pub(super) numbers: Vec<u32>,
 }
 
-impl<'a> UndecidedKeys<'a> {
+impl<'a> RemainingKeys<'a> {
     pub(super) fn new(
         history: &'a CompactHistory,
         keys: &'a Keys,
@@ -44,7 +44,7 @@ impl<'a> UndecidedKeys<'a> {
             let rows = (0..).zip(history.rows());
             numbers.extend(rows.filter_map(|(number, row)| is_chosen(row).then_some(number)));
         }
-        UndecidedKeys {
+        RemainingKeys {
             history,
             keys,
             chosen,

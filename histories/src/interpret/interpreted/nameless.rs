@@ -5,8 +5,8 @@ use std::sync::Arc;
 use testimony_core::Order;
 
 use crate::account::{Concern, Doubt};
+use crate::interpret::interpreter::{Interpreter, RecordShape};
 use crate::interpret::packed::Packed;
-use crate::interpret::raw::{Interpreter, RecordShape};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
 

@@ -26,12 +26,12 @@ pub(super) struct MeasurementCache {
     /// See [`program_hash`].
     program: Option<u64>,
     failover: Option<Duration>,
-    sample: Option<RememberedSample>,
+    sample: Option<CachedSample>,
 }
 
 /// A sample, with the limits under which it was taken.
 #[derive(Serialize, Deserialize)]
-struct RememberedSample {
+struct CachedSample {
     sample: CodeSample,
     steps: u64,
     time: Duration,
@@ -87,7 +87,7 @@ impl MeasurementCache {
         if self.program.is_none() {
             return;
         }
-        self.sample = Some(RememberedSample {
+        self.sample = Some(CachedSample {
             sample: sample.clone(),
             steps,
             time: time.unwrap_or(Duration::MAX),

@@ -7,7 +7,7 @@ use testimony_core::place::excerpt;
 use testimony_core::{Event, Kind, Process, Value};
 
 use crate::account::Example;
-use crate::interpret::glance::FileStatistics;
+use crate::interpret::file_statistics::FileStatistics;
 use crate::interpret::is_read;
 use crate::interpret::unpacking::Events;
 
