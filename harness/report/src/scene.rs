@@ -1,9 +1,9 @@
 //! The presentation of a counterexample: its operations in order, numbered, and the faults around
 //! them. Text, Markdown and HTML all show the same scene.
 
-pub(crate) mod band;
+pub(crate) mod fault_span;
 pub(crate) mod nemesis;
-mod records;
+mod original_operations;
 pub(crate) mod surroundings;
 mod transactions;
 
@@ -14,10 +14,10 @@ use testimony_core::{
     Answer, Call, Function, Model, Naming, Origin, Outcome, Position, Recording, Value,
 };
 
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::phrase::{self, Instants, Recorded};
-use records::OriginalOperations;
-pub(crate) use records::Route;
+use original_operations::OriginalOperations;
+pub(crate) use original_operations::Route;
 
 /// Operations whose effect was never seen are shown if there are no more of them than this.
 const UNSEEN_MAX: usize = 3;
@@ -467,7 +467,7 @@ fn build_rows(
 fn build_row(found: &Counterexample, shrunk: &Recorded, records: &OriginalOperations<'_>) -> Shown {
     // Shrinking drops answers that the proof does not need, so show the original operation.
     let original = records.recorded(shrunk);
-    let (outcome, left_out) = records::without_irrelevant_elements(original, shrunk);
+    let (outcome, left_out) = original_operations::without_irrelevant_elements(original, shrunk);
     let (called, returned) = records.call_and_return_positions(original);
     let key = original.input.key.clone().or_else(|| found.key.clone());
     Shown {

@@ -3,7 +3,7 @@
 //!
 //! The checker has verified the order. Of a long history, only the beginning and the end are shown.
 
-mod object;
+mod model_state;
 
 use std::collections::HashMap;
 
@@ -13,7 +13,7 @@ use testimony_core::{Answer, Call, CompactHistory, Event, Model, Operation, Outc
 
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
-use object::ModelState;
+use model_state::ModelState;
 
 /// The most operations that are shown, over all keys.
 const SHOWN_MAX: usize = 60;
@@ -237,7 +237,7 @@ fn omit_middle(total: usize, max_steps: usize) -> Omission {
 
 /// Applies operation `number` of `history` to `object`, unless it only reads.
 fn apply_if_update(object: &mut ModelState, history: &CompactHistory, number: usize) {
-    if object::changes(history.rows()[number].action) {
+    if model_state::changes(history.rows()[number].action) {
         object.apply(&history.operation(number));
     }
 }

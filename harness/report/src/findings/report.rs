@@ -17,7 +17,7 @@ use crate::findings::figures::Figures;
 use crate::findings::property;
 use crate::findings::run::{RunFacts, finding};
 use crate::findings::understanding::Tally;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::scene::{Scene, nemesis};
 use crate::words::{advice, phrase};
 

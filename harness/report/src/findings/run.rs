@@ -29,7 +29,7 @@ use crate::findings::errors::Errors;
 use crate::findings::report::Report;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::table::LabelledRow;
 use crate::words::{advice, phrase};
 use injections::{band, trouble_in_words};

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::plot::canvas::frame::Frame;
 use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 
 const ROW: f64 = 21.0;
 const TOP: f64 = 4.0;

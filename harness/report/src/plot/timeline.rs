@@ -9,7 +9,7 @@ use crate::plot::canvas::elastic::{self, Bounds, Room};
 use crate::plot::canvas::label::{Extent, Px, width};
 use crate::plot::canvas::lanes;
 use crate::plot::canvas::sheet::Sheet;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use testimony_core::{Event, Kind, Process, Recording, Value};
 
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::links;
 use crate::words::phrase::{self, Instants};
 use words::Word;

@@ -8,7 +8,7 @@ use testimony_core::{
     Answer, Call, CompactHistory, Event, Kind, Model, Operation, Outcome, Process, Recording,
 };
 
-use super::records::{events_of_calls, pair_events};
+use super::original_operations::{events_of_calls, pair_events};
 use super::{Route, Scene, Shown};
 
 /// How many calls before and after the last call of the contradiction fit into one drawing with it.

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use testimony_checker::Counterexample;
 use testimony_core::{Event, Recording};
 
-use super::band::FaultSpan;
+use super::fault_span::FaultSpan;
 use super::{OPERATIONS_MAX, Route, Scene, Shown, faults_around};
 use crate::words::phrase::{self, Recorded};
 

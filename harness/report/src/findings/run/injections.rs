@@ -3,7 +3,7 @@
 use testimony_engine::{FaultKind, InjectionRecord, InjectionTrouble, Trouble};
 
 use super::RunFacts;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::{links, phrase};
 
 /// The most injections that are named for one reason. The others are counted.

@@ -13,7 +13,7 @@ use crate::formats::text::shrunk;
 use crate::plot::canvas::sheet::Sheet;
 use crate::plot::dependencies::dependencies;
 use crate::scene::Scene;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::phrase;
 
 const ORDER_COLUMNS: [(Precedence, &str); 4] = [

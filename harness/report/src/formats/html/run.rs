@@ -18,7 +18,7 @@ use crate::plot::latency::latency;
 use crate::plot::roles::roles;
 use crate::plot::space_time::space_time;
 use crate::plot::throughput::throughput;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::{links, phrase};
 
 /// Injections listed at most.

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use crate::plot::canvas::axis::Linear;
 use crate::plot::canvas::label::Px;
 use crate::plot::canvas::sheet::Sheet;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::phrase;
 
 /// Where the plot begins: room for the labels of the other axis.

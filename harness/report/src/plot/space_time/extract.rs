@@ -8,7 +8,7 @@ use testimony_engine::{Happening, Moment};
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
 use crate::findings::story::{Focus, SelectedOperations, remark_in_words};
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::words::phrase;
 
 /// The most messages that are drawn.

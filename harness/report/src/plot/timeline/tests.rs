@@ -5,7 +5,7 @@ use testimony_core::{Answer, Call, Function, Operation, Origin, Outcome};
 
 use super::timeline;
 use crate::plot::canvas::sheet::Sheet;
-use crate::scene::band::FaultSpan;
+use crate::scene::fault_span::FaultSpan;
 use crate::scene::{Scene, Shown};
 
 /// A scene with one process for each read. Reads and faults are given as `(from, to)`.
