@@ -25,7 +25,7 @@ use crate::spec::model::Model;
 use crate::spec::partition::Op;
 use crate::spec::verdict::Reason;
 use prices::Prices;
-use walk::{MOST_OPEN, PathResult, PathSearch};
+use walk::{MOST_OPEN, Walk, WalkEnd};
 
 /// Proves that the operations have no order from any of the states `starts`, or gives up. It suits
 /// models in which repeated operations lead to few states. Only the prunings `eager` and `alike`
@@ -79,27 +79,27 @@ fn raise_prices(
             steps: limits.steps.saturating_sub(total_work.steps),
             ..limits
         };
-        let search = PathSearch::new(history, model, &prices, prunings, limits_left);
+        let search = Walk::new(history, model, &prices, prunings, limits_left);
         let (cheapest_path, work) = search.run(start_states);
         total_work += work;
 
         match cheapest_path {
             // An affordable path proves nothing, so make what it overused dearer and try again.
-            PathResult::Affordable(use_counts) => {
+            WalkEnd::Affordable(use_counts) => {
                 let is_worth_retrying = prices.adapt(use_counts);
                 if !is_worth_retrying {
                     break Found::gave_up(None, Reason::Steps);
                 }
             }
             // This is the proof, unless the model was caught misreporting what an operation does.
-            PathResult::TooExpensive(blocking_op) => {
+            WalkEnd::TooExpensive(blocking_op) => {
                 break Found {
                     answer: unless_model_is_faulty(model, SearchAnswer::NoOrder),
                     furthest: Some(blocking_op),
                     ..Found::impossible()
                 };
             }
-            PathResult::GaveUp(reason) => break Found::gave_up(None, reason),
+            WalkEnd::GaveUp(reason) => break Found::gave_up(None, reason),
         }
     };
 

@@ -4,7 +4,7 @@ use testimony_core::{Level, Rule, Transaction};
 
 use super::assessment::{Assessment, Contradiction};
 use super::decide::meter::Setback;
-use super::ladder::LevelResults;
+use super::ladder::Ladder;
 use super::{explain, oracle};
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Exhausted, PartitionWitness, Reason, Standing, Verdict, Witness};
@@ -22,7 +22,7 @@ pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
 /// With `covers_all_levels`, it also proves violations of levels that the user did not ask about.
 /// Proofs that cannot change the verdict get their budget from the callback `after_verdict`.
 pub(super) fn conclude(
-    results: &LevelResults<'_>,
+    results: &Ladder<'_>,
     covers_all_levels: bool,
     budget: &Budget,
     after_verdict: AfterVerdict<'_>,
@@ -67,7 +67,7 @@ pub(super) fn conclude(
 }
 
 /// Lists which levels hold and which are broken, without any evidence yet.
-fn summarize_levels(results: &LevelResults<'_>) -> Assessment {
+fn summarize_levels(results: &Ladder<'_>) -> Assessment {
     Assessment {
         asked: worst_asked_level(results),
         levels: results
@@ -83,14 +83,14 @@ fn summarize_levels(results: &LevelResults<'_>) -> Assessment {
 
 /// Returns the `asked` level if it is broken. If no level was asked for, only the weakest one can
 /// fail the history.
-fn level_that_fails_the_check(results: &LevelResults<'_>, asked: Option<Level>) -> Option<Level> {
+fn level_that_fails_the_check(results: &Ladder<'_>, asked: Option<Level>) -> Option<Level> {
     let required = asked.unwrap_or(Level::ReadUncommitted);
     (results.standing(required) == Standing::Broken).then_some(required)
 }
 
 /// Picks the level that the verdict is about: of those asked for, the first that is broken, or else
 /// undecided, or else holds.
-fn worst_asked_level(results: &LevelResults<'_>) -> Option<Level> {
+fn worst_asked_level(results: &Ladder<'_>) -> Option<Level> {
     [Standing::Broken, Standing::Undecided, Standing::Holds]
         .into_iter()
         .find_map(|standing| {
@@ -101,7 +101,7 @@ fn worst_asked_level(results: &LevelResults<'_>) -> Option<Level> {
 
 /// Finds the contradictions that prove isolation levels broken.
 struct LevelExplainer<'a, 'h> {
-    results: &'a LevelResults<'h>,
+    results: &'a Ladder<'h>,
     /// Whether each of the weakest broken levels gets a contradiction.
     covers_all_levels: bool,
     budget: &'a Budget,
@@ -167,7 +167,7 @@ fn undecided(reason: Reason) -> Verdict {
 
 /// Why a contradiction proves nothing about the levels that were asked for, if it does not.
 fn doubt_about_deletes(
-    results: &LevelResults<'_>,
+    results: &Ladder<'_>,
     asked: Level,
     found: &Contradiction,
 ) -> Option<Reason> {
@@ -194,7 +194,7 @@ fn undecided_without_evidence(reason: Reason, asked: Option<Level>) -> (Verdict,
 
 /// The verdict if no level that was asked for is broken: a witness, or the reason why there is
 /// none.
-fn verdict_without_violation(results: &LevelResults<'_>, assessment: &mut Assessment) -> Verdict {
+fn verdict_without_violation(results: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
     let level = assessment.asked.unwrap_or(Level::StrictSerializable);
     if let (Standing::Holds, Some((found_for, order))) =
         (results.standing(level), results.witness(level))
@@ -232,7 +232,7 @@ struct ExplainedLevel {
 /// Adds a contradiction for a broken level to `explained`, unless brute force finds that an earlier
 /// one breaks that level too.
 fn explain_level(
-    results: &LevelResults<'_>,
+    results: &Ladder<'_>,
     level: Level,
     budget: &Budget,
     explained: &mut Vec<ExplainedLevel>,
@@ -260,7 +260,7 @@ fn explain_level(
     Ok(())
 }
 
-fn anomalies(results: &LevelResults<'_>, contradictions: &[Contradiction]) -> Vec<String> {
+fn anomalies(results: &Ladder<'_>, contradictions: &[Contradiction]) -> Vec<String> {
     let mut anomalies: Vec<String> = Vec::new();
     if contradictions.is_empty() {
         return anomalies;

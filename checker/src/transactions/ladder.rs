@@ -23,7 +23,7 @@ fn brief_steps(history: &Transactions) -> u64 {
 }
 
 /// The results so far for each level.
-pub(super) struct LevelResults<'a> {
+pub(super) struct Ladder<'a> {
     pub(super) decider: LevelDecider<'a>,
     pub(super) question: &'a Question,
     tried: Vec<TriedLevel>,
@@ -60,10 +60,10 @@ fn family(level: Level) -> Family {
     }
 }
 
-impl<'a> LevelResults<'a> {
+impl<'a> Ladder<'a> {
     pub(super) fn new(history: &'a Transactions, question: &'a Question) -> Self {
         let decider = LevelDecider::new(history);
-        LevelResults {
+        Ladder {
             decider,
             question,
             tried: Vec::new(),

@@ -33,7 +33,7 @@ use testimony_core::{Recording, Transactions};
 use crate::sorting::sorted_once;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Judgement};
-use ladder::LevelResults;
+use ladder::Ladder;
 
 pub use crate::spec::verdict::Standing;
 pub use assessment::{Assessment, Contradiction, Dependency, Question};
@@ -60,7 +60,7 @@ pub fn check(history: &Transactions, question: &Question, budget: &Budget) -> Ju
 
 /// Every level of a history, decided but not yet explained.
 pub struct Survey<'a> {
-    ladder: LevelResults<'a>,
+    ladder: Ladder<'a>,
     is_whole: bool,
 }
 
@@ -89,7 +89,7 @@ impl<'a> Survey<'a> {
         is_whole: bool,
         budget: &Budget,
     ) -> Self {
-        let mut ladder = LevelResults::new(history, question);
+        let mut ladder = Ladder::new(history, question);
         match history.audits() {
             Some(_) => ladder.algorithms.push(Algorithm::Audit),
             None => ladder.decide_levels(is_whole, budget),

@@ -19,7 +19,7 @@ pub(super) const MOST_OPEN: usize = u128::BITS as usize;
 const WAYS_PER_STEP: u64 = 4;
 
 /// How a walk ended.
-pub(super) enum PathResult {
+pub(super) enum WalkEnd {
     /// The walk passed every return. For each optional operation, this counts how often its class
     /// was used while it was the latest one called.
     Affordable(Vec<i64>),
@@ -67,7 +67,7 @@ struct Way {
 
 /// A search for the cheapest path. At each return it expands the configurations in the order of
 /// their cost (Dijkstra 1959).
-pub(super) struct PathSearch<'a, 'm> {
+pub(super) struct Walk<'a, 'm> {
     window: &'a Window,
     automaton: &'a mut Automaton<'m>,
     prices: &'a Prices<'a>,
@@ -97,7 +97,7 @@ pub(super) struct PathSearch<'a, 'm> {
     looked: u64,
 }
 
-impl<'a, 'm> PathSearch<'a, 'm> {
+impl<'a, 'm> Walk<'a, 'm> {
     /// A walk of a window with no more than [`MOST_OPEN`] slots.
     pub(super) fn new(
         window: &'a Window,
@@ -106,7 +106,7 @@ impl<'a, 'm> PathSearch<'a, 'm> {
         prunings: Prunings,
         limits: Limits<'a>,
     ) -> Self {
-        PathSearch {
+        Walk {
             window,
             looked: automaton.looked(),
             limits,
@@ -130,7 +130,7 @@ impl<'a, 'm> PathSearch<'a, 'm> {
     }
 
     /// Walks from these states.
-    pub(super) fn run(mut self, starts: &[StateId]) -> (PathResult, Work) {
+    pub(super) fn run(mut self, starts: &[StateId]) -> (WalkEnd, Work) {
         let free = Way {
             cost: 0,
             uses: NONE,
@@ -139,7 +139,7 @@ impl<'a, 'm> PathSearch<'a, 'm> {
             .iter()
             .map(|&state| (WalkPlace { state, done: 0 }, free))
             .collect();
-        let end = self.walk().unwrap_or_else(PathResult::GaveUp);
+        let end = self.walk().unwrap_or_else(WalkEnd::GaveUp);
         let work = Work {
             steps: self.steps(),
             stored: self.stored,
@@ -147,7 +147,7 @@ impl<'a, 'm> PathSearch<'a, 'm> {
         (end, work)
     }
 
-    fn walk(&mut self) -> Result<PathResult, Reason> {
+    fn walk(&mut self) -> Result<WalkEnd, Reason> {
         while let Some(&returning) = self.window.returns.get(self.position) {
             self.arrive();
             self.begin()?;
@@ -158,13 +158,13 @@ impl<'a, 'm> PathSearch<'a, 'm> {
                 }
             }
             if self.next.is_empty() {
-                return Ok(PathResult::TooExpensive(returning));
+                return Ok(WalkEnd::TooExpensive(returning));
             }
             self.close(returning);
             self.position += 1;
         }
         let cheapest = self.next.values().min();
-        Ok(PathResult::Affordable(
+        Ok(WalkEnd::Affordable(
             self.uses(cheapest.map_or(NONE, |way| way.uses)),
         ))
     }

@@ -35,7 +35,7 @@ struct OverdueDequeues {
 }
 
 /// All processes that have called and are not retired.
-pub(crate) struct ClientPool {
+pub(crate) struct Processes {
     lab: Arc<dyn Lab>,
     options: ClientOptions,
     recorder: Arc<Recorder<File>>,
@@ -54,7 +54,7 @@ pub(crate) struct ClientPool {
     client_threads: BTreeMap<NodeName, ClientThread>,
 }
 
-impl ClientPool {
+impl Processes {
     /// Creates an empty pool of test clients. Each client is started at its first call, records its
     /// calls with `recorder`, and reports their outcomes to the scheduler through `signals`. If
     /// answers can trigger faults, it also reports them to `events`.
@@ -78,7 +78,7 @@ impl ClientPool {
         // Clients cannot start without their secrets, which counts as failing to form the cluster.
         let secrets = secrets_of(plan).map_err(|error| LabError::Form(error.to_string()))?;
 
-        Ok(ClientPool {
+        Ok(Processes {
             lab,
             options,
             recorder,

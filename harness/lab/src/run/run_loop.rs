@@ -35,7 +35,7 @@ use super::observer::{self, Observer};
 use super::options::{BuildLab, BuiltLab, LabOptions};
 use super::own_test::context::TestContext;
 use super::own_test::programs::TestPrograms;
-use super::processes::ClientPool;
+use super::processes::Processes;
 use super::progress::{Progress, Tally};
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
@@ -46,9 +46,9 @@ use crate::os::clock::Clock;
 use crate::os::open_files;
 use crate::recording::folder::Folder;
 use crate::recording::history::Recording;
-use held_calls::BlockedSyscalls;
-use hold_switch::BreakpointSwitch;
-use value_trial::ValueSizeProbe;
+use held_calls::HeldCalls;
+use hold_switch::HoldSwitch;
+use value_trial::ValueTrial;
 
 /// The run warns if the cluster does not serve after this time, since a mistake in the scenario
 /// looks like a slow start.
@@ -72,7 +72,7 @@ pub(super) struct RunLoop {
     /// Runs the commands of the user, if there are any.
     shell: Option<Arc<Shell>>,
     injections: Injections,
-    blocked_syscalls: Option<BlockedSyscalls>,
+    blocked_syscalls: Option<HeldCalls>,
     fault_tasks: FuturesUnordered<BoxFuture<'static, FaultReport>>,
     recording: Recording,
     journal: Journal<File>,
@@ -80,15 +80,15 @@ pub(super) struct RunLoop {
     status_poller: Observer,
     node_watch: NodeWatch,
     programs: Option<TestPrograms>,
-    clients: ClientPool,
+    clients: Processes,
     /// The test write of a padded value. It is taken when it is made.
-    value_size_probe: Option<ValueSizeProbe>,
+    value_size_probe: Option<ValueTrial>,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_receiver: mpsc::UnboundedReceiver<Death>,
     fatal_errors: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
     feature_flags: Behaviours,
-    breakpoint_switch: BreakpointSwitch,
+    breakpoint_switch: HoldSwitch,
     call_counts: Tally,
     next_wake_up: Option<Nanos>,
     ticks: Interval,
@@ -181,15 +181,15 @@ impl RunLoop {
             programs: test_context.clone().map(TestPrograms::new),
             injections: Injections::new(Arc::clone(&lab), plan.verify_timeout)
                 .with_user_faults(test_context),
-            blocked_syscalls: BlockedSyscalls::from_plan(plan, &lab, event_sink.as_ref()),
+            blocked_syscalls: HeldCalls::from_plan(plan, &lab, event_sink.as_ref()),
             fault_tasks: FuturesUnordered::new(),
             recording,
             journal,
             journal_path,
             status_poller: Observer::create(&folder, &node_names, &lab)?,
             node_watch: NodeWatch::new(&lab, &folder, plan),
-            clients: ClientPool::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
-            value_size_probe: ValueSizeProbe::of(plan),
+            clients: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
+            value_size_probe: ValueTrial::of(plan),
             node_names,
             data_folder_owners,
             folder,
@@ -200,7 +200,7 @@ impl RunLoop {
             fatal_errors,
             deaths: Vec::new(),
             feature_flags: plan.behaviours(),
-            breakpoint_switch: BreakpointSwitch::of(plan),
+            breakpoint_switch: HoldSwitch::of(plan),
             call_counts: Tally::default(),
             next_wake_up: None,
         })

@@ -10,7 +10,7 @@ use testimony_engine::Plan;
 use super::address::Address;
 use super::program::protocol::Outcome;
 use super::program::session::Session;
-use candidate::{ClientHarness, Item, shows};
+use candidate::{Candidate, Item, shows};
 use proxy::ProxyFault;
 
 /// A fault is tried at each of an update's first messages, up to this many. In a transaction only
@@ -39,7 +39,7 @@ pub(super) async fn examine(
     plan: &Plan,
     nodes: &[Address],
 ) -> Result<Vec<Finding>, String> {
-    let candidate = &mut ClientHarness::admit(session, plan, nodes).await?;
+    let candidate = &mut Candidate::admit(session, plan, nodes).await?;
     let lies = [
         (
             "reports success only after the node's answer",
@@ -64,7 +64,7 @@ pub(super) async fn examine(
 
 /// Tests whether the user's client program reports an update truthfully when the network fails.
 /// Returns a description of its first mistake, or `None` if it made none.
-async fn test_update(candidate: &mut ClientHarness<'_>, fault: ProxyFault) -> TrialResult {
+async fn test_update(candidate: &mut Candidate<'_>, fault: ProxyFault) -> TrialResult {
     // An update may take several messages, so inject the fault at each of them in turn.
     for message_number in 1..=MESSAGES_MAX {
         // Begin with an undisturbed update, so that the program reconnects after the last fault.
@@ -92,7 +92,7 @@ async fn test_update(candidate: &mut ClientHarness<'_>, fault: ProxyFault) -> Tr
 /// a network `fault`. Returns a description of the program's mistake, if it made one. The caller
 /// completes the sentence by appending a quote of the program's answer.
 async fn find_mistake(
-    harness: &ClientHarness<'_>,
+    candidate: &Candidate<'_>,
     fault: ProxyFault,
     item: Item,
     reported: &Outcome,
@@ -102,14 +102,14 @@ async fn find_mistake(
     let reported_failure = matches!(reported, Outcome::Failed(_) | Outcome::Elsewhere(_));
     let request_was_lost = fault == ProxyFault::LoseRequest;
 
-    if reported_success && request_was_lost && !harness.node_has_item(item).await? {
+    if reported_success && request_was_lost && !candidate.node_has_item(item).await? {
         return Ok(Some(
             "success was reported too early: the node never received the update, but the program \
              answered `ok`",
         ));
     }
 
-    if reported_failure && harness.node_has_item(item).await? {
+    if reported_failure && candidate.node_has_item(item).await? {
         return Ok(Some(
             "the update took effect and only the node's answer was missing, but the program \
              answered that it failed",
@@ -117,7 +117,7 @@ async fn find_mistake(
     }
 
     // A retry is harmless only if the first request never arrived.
-    if !request_was_lost && harness.proxy.saw_resent(item) {
+    if !request_was_lost && candidate.proxy.saw_resent(item) {
         return Ok(Some(
             "the program sent the update a second time, so it may take effect twice: turn off the \
              driver's retries. It answered",
@@ -128,7 +128,7 @@ async fn find_mistake(
 
 /// Delays the answer to one read beyond its timeout. Checks that the client program invents no
 /// answer, and does not give the late one to the next read.
-async fn late_answer(candidate: &mut ClientHarness<'_>) -> TrialResult {
+async fn late_answer(candidate: &mut Candidate<'_>) -> TrialResult {
     let first_item = candidate.store_new_item().await?;
     let second_item = candidate.store_new_item().await?;
     candidate.proxy.arm(ProxyFault::DelayAnswer, 1);
@@ -145,7 +145,7 @@ async fn late_answer(candidate: &mut ClientHarness<'_>) -> TrialResult {
 
 /// Delays the answer to one process's read while another process reads. Checks that the client
 /// program does not mix up the answers.
-async fn overtaking(candidate: &mut ClientHarness<'_>) -> TrialResult {
+async fn overtaking(candidate: &mut Candidate<'_>) -> TrialResult {
     let first_item = candidate.store_new_item().await?;
     let second_item = candidate.store_new_item().await?;
     candidate.proxy.arm(ProxyFault::DelayAnswer, 1);

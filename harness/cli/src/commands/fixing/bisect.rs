@@ -10,7 +10,7 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::RunOutcome;
 
-use super::red_run::FailedRun;
+use super::red_run::RedRun;
 use crate::answer::{Answer, NextStep};
 use crate::campaign::repetition::{Goal, Repetition};
 use crate::commands::args::BisectArguments;
@@ -33,7 +33,7 @@ enum CommitVerdict {
 
 struct Bisection<'a> {
     arguments: &'a BisectArguments,
-    red: &'a FailedRun,
+    red: &'a RedRun,
     plan: RunSpec,
     rate: Rate,
     tree: WorkTree,
@@ -51,16 +51,16 @@ struct BisectJson<'a> {
 
 /// Runs `testimony bisect`: finds the commit that introduced the bug of a failed run.
 pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
-    let failed_run = FailedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    let red_run = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
     // Catch Ctrl-C, because the work tree has to be removed even then.
     interrupts::listen(OnSecondInterrupt::Count);
-    let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
-    let rate = failed_run.rate_to_beat(&plan)?.rate;
+    let plan = planning::overridden(red_run.plan.clone(), &arguments.repeating.overrides)?;
+    let rate = red_run.rate_to_beat(&plan)?.rate;
     let bisection = Bisection {
         plan,
         rate,
         tree: WorkTree::new(&arguments.range).map_err(Failure::usage)?,
-        red: &failed_run,
+        red: &red_run,
         arguments,
     };
 
@@ -86,8 +86,8 @@ fn print_suspects(
             "UNDECIDED  some commits were skipped, so the first bad commit is one of",
         ),
     };
-    let failed_run = bisection.red;
-    let next = NextStep::on("keep", failed_run.folder.path());
+    let red_run = bisection.red;
+    let next = NextStep::on("keep", red_run.folder.path());
     let mut text = format!("{headline}\n");
     for commit in suspects {
         text += &format!("  {}\n", bisection.tree.describe(commit));
@@ -95,10 +95,10 @@ fn print_suspects(
 
     let fields = BisectJson {
         commits: suspects,
-        cause: &failed_run.signature,
+        cause: &red_run.signature,
         passes_needed,
     };
-    let answer = Answer::new(outcome, fields, Some(next)).about(failed_run.what.clone());
+    let answer = Answer::new(outcome, fields, Some(next)).about(red_run.what.clone());
     terminal::conclude(bisection.arguments.format, &text, &answer)
 }
 

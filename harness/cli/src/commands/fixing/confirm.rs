@@ -7,7 +7,7 @@ use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
 use super::rates::Measured;
-use super::red_run::FailedRun;
+use super::red_run::RedRun;
 use crate::answer::{Answer, NextStep};
 use crate::campaign::regressions;
 use crate::campaign::repetition::occurrences::RunsWith;
@@ -70,7 +70,7 @@ struct ConfirmVerdict {
 }
 
 impl<'a> ConfirmJson<'a> {
-    fn new(result: Confirmation, red: &'a FailedRun, rate: Rate, repeated: &RerunResults) -> Self {
+    fn new(result: Confirmation, red: &'a RedRun, rate: Rate, repeated: &RerunResults) -> Self {
         ConfirmJson {
             result,
             cause: &red.signature,
@@ -113,7 +113,7 @@ impl<'a> ConfirmJson<'a> {
 }
 
 pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
-    let red = FailedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
     if arguments.fixed {
         test_fix(red, arguments)
     } else {
@@ -122,39 +122,39 @@ pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// Measures how often a failed run fails again, adding to the counts that its folder stores.
-fn measure(mut failed_run: FailedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
-    let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
+fn measure(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    let plan = planning::overridden(red_run.plan.clone(), &arguments.repeating.overrides)?;
     let repetition = Repetition {
-        earlier: Some(failed_run.folder.clone()),
+        earlier: Some(red_run.folder.clone()),
         duration: arguments.duration.or(Some(USUAL_DURATION)),
         ..failed_run.repetition(&plan, &arguments.repeating)
     };
-    let stored_rate = failed_run.measured(&plan).rate;
+    let stored_rate = red_run.measured(&plan).rate;
     if !stored_rate.is_known() {
-        console::progress(&format!("measuring the rate of: {}", failed_run.what));
+        console::progress(&format!("measuring the rate of: {}", red_run.what));
     }
     let reruns = repetition.until(Goal::Rate(stored_rate))?;
-    failed_run.store(&plan, &reruns)?;
+    red_run.store(&plan, &reruns)?;
 
     let verdict = match reruns.rate.passes_needed() {
-        Some(passes) => reproduced(&failed_run, &plan, &reruns, passes),
-        None => not_reproduced(&failed_run, &plan, &reruns),
+        Some(passes) => reproduced(&red_run, &plan, &reruns, passes),
+        None => not_reproduced(&red_run, &plan, &reruns),
     };
-    let fields = ConfirmJson::new(verdict.result, &failed_run, reruns.rate, &reruns);
-    Ok(fields.conclude(arguments, &verdict.text, &failed_run.what, verdict.next))
+    let fields = ConfirmJson::new(verdict.result, &red_run, reruns.rate, &reruns);
+    Ok(fields.conclude(arguments, &verdict.text, &red_run.what, verdict.next))
 }
 
 /// Builds the "CONFIRMED" message for an intermittent bug that reruns have reproduced, and suggests
 /// the next command. `passes_needed` is how many passing runs in a row would prove a fix.
 fn reproduced(
-    failed_run: &FailedRun,
+    red_run: &RedRun,
     plan: &RunSpec,
     reruns: &RerunResults,
     passes_needed: u64,
 ) -> ConfirmVerdict {
     let mut remarks = remarks_on_reruns(reruns) + &remarks_on_rate(reruns);
-    let run_path = failed_run.quoted_path();
-    let path_and_options = failed_run.arguments_for(plan);
+    let run_path = red_run.quoted_path();
+    let path_and_options = red_run.arguments_for(plan);
 
     // Suggest `testimony keep`, which saves the run as a regression test. It would lose options
     // such as `--set`, so with those suggest testing a fix directly.
@@ -165,12 +165,12 @@ fn reproduced(
         remarks +=
             "  this rate holds only with these options; `keep` writes the plan without them\n";
         let prerequisite = "fix the bug";
-        failed_run.command_to_test_fix(plan).after(prerequisite)
+        red_run.command_to_test_fix(plan).after(prerequisite)
     };
 
     let advice = advice_on_fixing(passes_needed, &path_and_options);
     let rate = reruns.rate;
-    let bug_signature = &failed_run.signature;
+    let bug_signature = &red_run.signature;
     let statistics = rate.describe_with_interval();
     ConfirmVerdict {
         result: Confirmation::Confirmed,
@@ -189,9 +189,9 @@ fn advice_on_fixing(passes: u64, path_and_options: &str) -> String {
 }
 
 /// The verdict for a finding that did not come back.
-fn not_reproduced(failed_run: &FailedRun, plan: &RunSpec, reruns: &RerunResults) -> ConfirmVerdict {
+fn not_reproduced(red_run: &RedRun, plan: &RunSpec, reruns: &RerunResults) -> ConfirmVerdict {
     let remarks = remarks_on_reruns(reruns);
-    let path_and_options = failed_run.arguments_for(plan);
+    let path_and_options = red_run.arguments_for(plan);
 
     // Another finding that does come back is a better start, and may hide this one.
     let next = reruns
@@ -200,7 +200,7 @@ fn not_reproduced(failed_run: &FailedRun, plan: &RunSpec, reruns: &RerunResults)
         .and_then(|other| NextStep::after_red_run(plan, other.folder()))
         .unwrap_or_else(|| NextStep::new(format!("confirm {path_and_options} --for 1h")));
 
-    let signature = &failed_run.signature;
+    let signature = &red_run.signature;
     let counts = reruns.rate.describe_with_interval();
     ConfirmVerdict {
         result: Confirmation::Undecided,
@@ -239,21 +239,18 @@ fn remarks_on_rate(reruns: &RerunResults) -> String {
 /// Runs `confirm --fixed`: repeats the failed run's plan with the current scenario, until a
 /// violation shows or enough runs have passed to rule out the finding's old rate. Then the plan
 /// from before shrinking has to pass too.
-fn test_fix(
-    mut failed_run: FailedRun,
-    arguments: &ConfirmArguments,
-) -> Result<RunOutcome, Failure> {
+fn test_fix(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
     // A regression is named after the recorded plan, so look for it before the plan changes.
-    let next_if_fixed = after_the_fix(&failed_run);
-    let plan_changes = update_to_current_scenario(&mut failed_run.plan)?;
-    let plan = planning::overridden(failed_run.plan.clone(), &arguments.repeating.overrides)?;
+    let next_if_fixed = after_the_fix(&red_run);
+    let plan_changes = update_to_current_scenario(&mut red_run.plan)?;
+    let plan = planning::overridden(red_run.plan.clone(), &arguments.repeating.overrides)?;
 
-    let unshrunk = failed_run.folder.unshrunk_plan()?;
+    let unshrunk = red_run.folder.unshrunk_plan()?;
 
     let stopwatch = Stopwatch::start();
-    let measured = failed_run.rate_to_beat(&plan)?;
+    let measured = red_run.rate_to_beat(&plan)?;
     let old_rate = measured.rate;
-    let mut reruns = rerun_until_decided(&failed_run, &plan, &measured, arguments)?;
+    let mut reruns = rerun_until_decided(&red_run, &plan, &measured, arguments)?;
     let mut remarks = Vec::new();
     let mut has_doubt = false;
 
@@ -299,15 +296,8 @@ fn test_fix(
     }
     remarks.extend(plan_changes);
 
-    let retry = failed_run.command_to_test_fix(&plan);
-    let verdict = judge_fix(
-        &failed_run,
-        old_rate,
-        &reruns,
-        has_doubt,
-        retry,
-        next_if_fixed,
-    );
+    let retry = red_run.command_to_test_fix(&plan);
+    let verdict = judge_fix(&red_run, old_rate, &reruns, has_doubt, retry, next_if_fixed);
     let mut text = format!("{}\n{}", verdict.text, reruns.remarks());
     for remark in &remarks {
         text += &format!("  {remark}\n");
@@ -315,10 +305,10 @@ fn test_fix(
     let mut fields = ConfirmJson {
         now: Some(reruns.rate),
         passes_needed: reruns.passes_needed(old_rate),
-        ..ConfirmJson::new(verdict.result, &failed_run, old_rate, &reruns)
+        ..ConfirmJson::new(verdict.result, &red_run, old_rate, &reruns)
     };
     fields.remarks.extend(remarks);
-    let finding = describe_latest_finding(&failed_run, &reruns);
+    let finding = describe_latest_finding(&red_run, &reruns);
     Ok(fields.conclude(arguments, &text, &finding, verdict.next))
 }
 
@@ -338,7 +328,7 @@ fn update_to_current_scenario(plan: &mut RunSpec) -> Result<Vec<String>, Failure
 /// Repeats `plan` until a run fails, enough runs have passed to rule out the `measured` rate, or
 /// time is up.
 fn rerun_until_decided(
-    failed_run: &FailedRun,
+    red_run: &RedRun,
     plan: &RunSpec,
     measured: &Measured,
     arguments: &ConfirmArguments,
@@ -349,7 +339,7 @@ fn rerun_until_decided(
         "the finding's rate was {old_rate}, so a fix needs {passes} passes in a row"
     ));
     let mut needs = RunsWith::new();
-    for (what, rate) in failed_run.rates_with(measured) {
+    for (what, rate) in red_run.rates_with(measured) {
         needs.insert(what, rate.passes_needed().unwrap_or_default());
     }
     let repetition = Repetition {
@@ -363,11 +353,11 @@ fn rerun_until_decided(
 }
 
 /// Says what went wrong in the rerun that failed, or else in the original run.
-fn describe_latest_finding(failed_run: &FailedRun, reruns: &RerunResults) -> String {
+fn describe_latest_finding(red_run: &RedRun, reruns: &RerunResults) -> String {
     let failed_rerun = reruns.failed_run.as_ref();
     match failed_rerun.and_then(|run| run.report().cause()) {
         Some((_, description)) => description,
-        None => failed_run.what.clone(),
+        None => red_run.what.clone(),
     }
 }
 
@@ -375,7 +365,7 @@ fn describe_latest_finding(failed_run: &FailedRun, reruns: &RerunResults) -> Str
 /// Returns the verdict with a message for the user, and the command that they should run next.
 /// `has_doubt` says that the passes may not have been able to show the bug.
 fn judge_fix(
-    original_failure: &FailedRun,
+    original_failure: &RedRun,
     old_failure_rate: Rate,
     reruns: &RerunResults,
     has_doubt: bool,
@@ -488,7 +478,7 @@ impl ConfirmVerdict {
 
 /// The command that follows a proven fix. It is `keep` unless the plan is kept already, and then
 /// `run` if there is a `scenario.toml`.
-fn after_the_fix(red: &FailedRun) -> Option<NextStep> {
+fn after_the_fix(red: &RedRun) -> Option<NextStep> {
     if !regressions::path_of(&red.plan).exists() {
         return Some(NextStep::on("keep", red.folder.path()));
     }

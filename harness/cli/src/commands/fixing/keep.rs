@@ -7,7 +7,7 @@ use serde::Serialize;
 use testimony_engine::RunSpec;
 use testimony_report::{RunOutcome, counted};
 
-use super::red_run::FailedRun;
+use super::red_run::RedRun;
 use crate::answer::{Answer, NextStep};
 use crate::campaign::regressions::{self, Regression};
 use crate::campaign::repetition::occurrences::RunsWith;
@@ -41,18 +41,15 @@ struct KeepJson {
 /// Runs `testimony keep`: stores a failed run's plan as a regression, with the number of runs that
 /// should reproduce its finding.
 pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
-    let failed_run = smallest(
-        FailedRun::open(&arguments.run, &arguments.limits)?,
-        arguments,
-    )?;
-    let plan = &failed_run.plan;
-    let measured = failed_run.measured(plan);
+    let red_run = smallest(RedRun::open(&arguments.run, &arguments.limits)?, arguments)?;
+    let plan = &red_run.plan;
+    let measured = red_run.measured(plan);
     let rate = measured.rate;
     let runs = choose_run_count(plan, rate);
 
     // The regression's runs need each occurrence as often as the measured runs had it.
     let mut needs = RunsWith::new();
-    for (what, rate_with) in failed_run.rates_with(&measured) {
+    for (what, rate_with) in red_run.rates_with(&measured) {
         let expected = runs * rate_with.runs / rate.runs.max(1);
         needs.insert(what, expected.max(1));
     }
@@ -60,23 +57,23 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
         plan: plan.clone(),
         runs,
         needs,
-        unshrunk: failed_run.folder.unshrunk_plan()?,
+        unshrunk: red_run.folder.unshrunk_plan()?,
     };
     let path = regressions::path_of(plan);
-    let contents = regression.to_text(&failed_run.what);
+    let contents = regression.to_text(&red_run.what);
     fs::create_dir_all(regressions::FOLDER)?;
     write_to(&path, |out| out.write_all(contents.as_bytes()))?;
 
     // A fix can be tested only against a known failure rate, so that has to be measured first.
     let next = if rate.hits > 0 {
-        failed_run.command_to_test_fix(plan).after("fix the bug")
+        red_run.command_to_test_fix(plan).after("fix the bug")
     } else {
-        NextStep::on("confirm", failed_run.folder.path())
+        NextStep::on("confirm", red_run.folder.path())
     };
     let path = path.display().to_string();
     let text = describe_regression(&path, runs, rate);
     let fields = KeepJson { path, runs, rate };
-    let answer = Answer::new(RunOutcome::Pass, fields, Some(next)).about(failed_run.what);
+    let answer = Answer::new(RunOutcome::Pass, fields, Some(next)).about(red_run.what);
     Ok(terminal::conclude(arguments.format, &text, &answer))
 }
 
@@ -107,7 +104,7 @@ fn describe_regression(path: &str, runs: u64, rate: Rate) -> String {
 
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,
 /// because the rate would not hold for another.
-fn smallest(red: FailedRun, arguments: &KeepArguments) -> Result<FailedRun, Failure> {
+fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
     if red.measured(&red.plan).rate.hits > 0 {
         return Ok(red);
     }
@@ -131,7 +128,7 @@ fn smallest(red: FailedRun, arguments: &KeepArguments) -> Result<FailedRun, Fail
         shrunk = shrink();
     }
     match shrunk {
-        Some(shrunk) => FailedRun::open(&shrunk, &arguments.limits),
+        Some(shrunk) => RedRun::open(&shrunk, &arguments.limits),
         None => Ok(red),
     }
 }

@@ -23,7 +23,7 @@ use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 
 /// A run with a finding.
-pub(super) struct FailedRun {
+pub(super) struct RedRun {
     pub(super) folder: RunFolder,
     pub(super) plan: RunSpec,
     /// The finding's signature, which is the same in every run that has it.
@@ -34,7 +34,7 @@ pub(super) struct FailedRun {
     occurred: BTreeSet<Occurrence>,
 }
 
-impl FailedRun {
+impl RedRun {
     pub(super) fn open(path: &Path, limits: &Limits) -> Result<Self, Failure> {
         let folder = RunFolder::open(path)?;
         let decided = DecidedRun::load(folder.clone(), limits)?;
@@ -51,7 +51,7 @@ impl FailedRun {
         if rates.is_empty() {
             rates.early_end = early_end(&decided, &signature);
         }
-        Ok(FailedRun {
+        Ok(RedRun {
             plan: decided.plan().clone(),
             occurred: Occurrence::all_of(&decided),
             rates,

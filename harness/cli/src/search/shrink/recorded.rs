@@ -13,7 +13,7 @@ use testimony_engine::shrink::{CutKind, likely_cuts_with_kinds, with_only_inject
 use testimony_engine::{Plan, RunSpec};
 
 use super::symptom::Symptom;
-use super::tries::ShrinkSearch;
+use super::tries::Tries;
 use super::{
     ShrinkOptions, ShrinkSummary, Shrunk, Size, TryResult, breakpoints, conclude, guesses,
     held_calls, result_with_timeline, smallest, with_strikes,
@@ -54,7 +54,7 @@ pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shr
 
     // Each try is slow, so resume from an earlier attempt at shrinking if there is one.
     let start = load_earlier_best(failed_run, &symptom, options).unwrap_or(original);
-    let mut search = ShrinkSearch::new(options, failed_run, symptom, start, budget)?;
+    let mut search = Tries::new(options, failed_run, symptom, start, budget)?;
 
     // Only shrinking in virtual time may add a note on how often the failure shows.
     let mut failure_rate_note = String::new();
@@ -86,14 +86,14 @@ fn replays_exactly(run: &DecidedRun) -> bool {
 }
 
 /// Shrinks in coarse steps only, because each try runs the cluster in real time.
-fn shrink_in_real_time(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
+fn shrink_in_real_time(tries: &mut Tries<'_>) -> Result<(), Failure> {
     console::progress("shrinking in real time: each try runs the cluster (--tries, --within)");
     try_named_faults(tries)?;
     shrink_coarsely(tries, &REAL_ROUNDS)
 }
 
 /// Says how much smaller the best plan is, and how many tries that took.
-fn summarize(tries: &ShrinkSearch<'_>, size_before: &Size) -> ShrinkSummary {
+fn summarize(tries: &Tries<'_>, size_before: &Size) -> ShrinkSummary {
     let size_after = size_of(&tries.best);
     let finding = &tries.symptom.signature;
     let caller = Caller::of(tries.best.plan());
@@ -102,7 +102,7 @@ fn summarize(tries: &ShrinkSearch<'_>, size_before: &Size) -> ShrinkSummary {
 
 /// Runs the best plan once more, to see whether it is repeatable, and keeps only the new run.
 fn confirm_and_save_best(
-    tries: &ShrinkSearch<'_>,
+    tries: &Tries<'_>,
     options: &ShrinkOptions,
     summary: ShrinkSummary,
 ) -> Result<Shrunk, Failure> {
@@ -113,7 +113,7 @@ fn confirm_and_save_best(
 
 /// Writes the report of the best run, and marks that run as the latest.
 fn save_best(
-    tries: &mut ShrinkSearch<'_>,
+    tries: &mut Tries<'_>,
     options: &ShrinkOptions,
     summary: ShrinkSummary,
 ) -> Result<Shrunk, Failure> {
@@ -144,7 +144,7 @@ pub(super) fn size_of(run: &DecidedRun) -> Size {
 
 /// Goes through the stages of the virtual lab. Returns a line about the finding's rate, if that is
 /// worth one.
-fn shrink_in_virtual_time(tries: &mut ShrinkSearch<'_>) -> Result<String, Failure> {
+fn shrink_in_virtual_time(tries: &mut Tries<'_>) -> Result<String, Failure> {
     try_named_faults(tries)?;
     // A finding that needs no breakpoint would recur with any, which would then get the blame.
     if let Some(without) = breakpoints::without_any(&tries.best) {
@@ -175,7 +175,7 @@ fn shrink_in_virtual_time(tries: &mut ShrinkSearch<'_>) -> Result<String, Failur
 }
 
 /// Tries the plan with only the faults that its report names.
-fn try_named_faults(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
+fn try_named_faults(tries: &mut Tries<'_>) -> Result<(), Failure> {
     let named = tries.best.named_injections();
     let log = tries.best.strike_log.as_ref();
 
@@ -193,7 +193,7 @@ fn try_named_faults(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
 }
 
 /// The best plan, ending soon after its finding.
-fn until_finding(tries: &ShrinkSearch<'_>) -> Plan {
+fn until_finding(tries: &Tries<'_>) -> Plan {
     let best = tries.best.plan();
     match tries.symptom.end_in(&tries.best) {
         Some(end) => best.until(end),
@@ -211,7 +211,7 @@ fn patience(best: &DecidedRun, times: u64) -> u64 {
 
 /// Shrinks the best plan in coarse steps, such as fewer faults or less time. Whenever no candidate
 /// fails, each is tried as often as the next entry of `rounds` says, until those run out.
-fn shrink_coarsely(tries: &mut ShrinkSearch<'_>, rounds: &[u64]) -> Result<(), Failure> {
+fn shrink_coarsely(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure> {
     let mut round = 0;
     // The kinds of cuts that have lost the finding go last, or each gain would cost them again.
     let mut fruitless = BTreeSet::new();
@@ -239,7 +239,7 @@ fn shrink_coarsely(tries: &mut ShrinkSearch<'_>, rounds: &[u64]) -> Result<(), F
 }
 
 /// The candidates for one coarse step, the likeliest first.
-fn coarse_cuts(tries: &ShrinkSearch<'_>) -> Result<Vec<(CutKind, Plan)>, Failure> {
+fn coarse_cuts(tries: &Tries<'_>) -> Result<Vec<(CutKind, Plan)>, Failure> {
     let best = tries.best.plan();
     let brief = until_finding(tries);
     let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
@@ -257,7 +257,7 @@ fn coarse_cuts(tries: &ShrinkSearch<'_>) -> Result<Vec<(CutKind, Plan)>, Failure
 
 /// Looks for one held thread that is enough for the finding. Its hold lasts for another time in
 /// each interleaving.
-fn single_out_hold(tries: &mut ShrinkSearch<'_>) -> Result<(), Failure> {
+fn single_out_hold(tries: &mut Tries<'_>) -> Result<(), Failure> {
     let plans = breakpoints::single_holds(&tries.best);
     // Only one of the plans may have the right hold, so the misses of the others say nothing.
     tries.allowance.begin_stage(u64::MAX);
@@ -284,7 +284,7 @@ fn without_failed_faults(plan: &Plan, run: &DecidedRun) -> Option<Plan> {
 
 /// Shrinks the best plan by removing single operations, and tries each candidate as often as the
 /// finding's rate requires. Returns a line about that rate.
-fn shrink_operations_by_rate(tries: &mut ShrinkSearch<'_>) -> Result<String, Failure> {
+fn shrink_operations_by_rate(tries: &mut Tries<'_>) -> Result<String, Failure> {
     let Rate {
         hits,
         runs: samples,
@@ -305,7 +305,7 @@ fn shrink_operations_by_rate(tries: &mut ShrinkSearch<'_>) -> Result<String, Fai
 }
 
 /// Shrinks the best plan by removing single operations, and tries each candidate so many `times`.
-fn shrink_operations(tries: &mut ShrinkSearch<'_>, times: u64) -> Result<(), Failure> {
+fn shrink_operations(tries: &mut Tries<'_>, times: u64) -> Result<(), Failure> {
     tries.allowance.begin_stage(patience(&tries.best, times));
 
     // Once the plan lists its operations, each can be removed without moving the others.
@@ -321,7 +321,7 @@ fn shrink_operations(tries: &mut ShrinkSearch<'_>, times: u64) -> Result<(), Fai
 
 /// Runs delta debugging on the best plan. `likely_subsets` of its operations may suffice.
 fn remove_unneeded_parts(
-    tries: &mut ShrinkSearch<'_>,
+    tries: &mut Tries<'_>,
     likely_subsets: &[Vec<usize>],
     times: u64,
 ) -> Result<(), Failure> {

@@ -27,7 +27,7 @@ use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, limits, pool};
 
-pub(super) struct ShrinkSearch<'a> {
+pub(super) struct Tries<'a> {
     options: &'a ShrinkOptions,
     /// The folder of the run being shrunk. Each better run is noted there, so that a later `shrink`
     /// can resume.
@@ -64,7 +64,7 @@ struct Batch<'a, P> {
     failure: Option<Failure>,
 }
 
-impl<'a> ShrinkSearch<'a> {
+impl<'a> Tries<'a> {
     /// Sets up the workers that search for a smaller run than `best` with the same `symptom`.
     pub(super) fn new(
         options: &'a ShrinkOptions,
@@ -86,7 +86,7 @@ impl<'a> ShrinkSearch<'a> {
         let jobs = parallel_run_count(options, best.plan());
         let workers = Workers::in_processes(runner, Some(RunFolder::open(best.folder())?), jobs);
 
-        Ok(ShrinkSearch {
+        Ok(Tries {
             options,
             original,
             symptom,

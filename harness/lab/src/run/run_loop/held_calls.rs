@@ -10,7 +10,7 @@ use crate::lab::events::EventSink;
 
 /// The nodes' system calls that are blocked for triggers. That happens only in the fault phase,
 /// since at other times the run loop may not release them.
-pub(super) struct BlockedSyscalls {
+pub(super) struct HeldCalls {
     lab: Arc<dyn Lab>,
     sink: EventSink,
     is_holding: bool,
@@ -23,7 +23,7 @@ struct HeldCallId {
     id: u64,
 }
 
-impl BlockedSyscalls {
+impl HeldCalls {
     /// `None` if no trigger waits for a call.
     pub(super) fn from_plan(
         plan: &RunSpec,
@@ -32,7 +32,7 @@ impl BlockedSyscalls {
     ) -> Option<Self> {
         let mut triggers = plan.keys().triggers.iter();
         triggers.find(|trigger| matches!(trigger.on, EventPattern::Before(_)))?;
-        Some(BlockedSyscalls {
+        Some(HeldCalls {
             lab: Arc::clone(lab),
             sink: sink?.clone(),
             is_holding: false,
@@ -71,7 +71,7 @@ impl BlockedSyscalls {
     }
 }
 
-impl Drop for BlockedSyscalls {
+impl Drop for HeldCalls {
     fn drop(&mut self) {
         self.lab.stop_holding();
     }

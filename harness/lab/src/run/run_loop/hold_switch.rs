@@ -4,15 +4,15 @@
 use testimony_box::inside;
 use testimony_engine::{Phase, RunSpec};
 
-pub(super) struct BreakpointSwitch {
+pub(super) struct HoldSwitch {
     /// Whether the run tells the box. That is a system call, which older plans must not make.
     is_connected: bool,
     is_on: bool,
 }
 
-impl BreakpointSwitch {
+impl HoldSwitch {
     pub(super) fn of(plan: &RunSpec) -> Self {
-        BreakpointSwitch {
+        HoldSwitch {
             is_connected: inside::is_inside() && plan.behaviours().holds_threads,
             is_on: false,
         }

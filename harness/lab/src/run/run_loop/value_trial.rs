@@ -24,7 +24,7 @@ const TRIAL: u32 = 999_999_999;
 const CONTROL: u32 = TRIAL - 1;
 const PAUSE: Duration = Duration::from_millis(100);
 
-pub(super) struct ValueSizeProbe {
+pub(super) struct ValueTrial {
     padding: Padding,
     plan: RunSpec,
     /// A process never calls again after an unknown outcome, so each call has a new one.
@@ -148,10 +148,10 @@ fn blame_value_size(failure: LabError, bytes: usize) -> LabError {
     }
 }
 
-impl ValueSizeProbe {
+impl ValueTrial {
     pub(super) fn of(plan: &RunSpec) -> Option<Self> {
         let padding = Padding::of(plan)?;
-        plan.system.is_some().then(|| ValueSizeProbe {
+        plan.system.is_some().then(|| ValueTrial {
             padding,
             plan: plan.clone(),
             process: ProcessId(TRIAL.into()),

@@ -24,7 +24,7 @@ pub(super) type Item = i64;
 /// The items count up from this value.
 const ITEM_BASE: Item = 7_310_000;
 
-pub(super) struct ClientHarness<'a> {
+pub(super) struct Candidate<'a> {
     pub(super) session: &'a Session,
     pub(super) proxy: Proxy,
     plan: &'a Plan,
@@ -33,7 +33,7 @@ pub(super) struct ClientHarness<'a> {
     last_item: Item,
 }
 
-impl<'a> ClientHarness<'a> {
+impl<'a> Candidate<'a> {
     /// Prepares a client program for the conformance tests: finds a node that takes updates, puts
     /// the fault-injecting proxy in front of it, and checks that the program works through that
     /// proxy.
@@ -46,7 +46,7 @@ impl<'a> ClientHarness<'a> {
         let proxy = Proxy::open()
             .await
             .map_err(|error| format!("cannot listen: {error}"))?;
-        let mut candidate = ClientHarness {
+        let mut candidate = Candidate {
             session,
             proxy,
             plan,
