@@ -105,8 +105,8 @@ pub fn draft(
         Format::Records | Format::Table => {
             let without_byte_order_mark = text.trim_start_matches('\u{feff}');
             let mut window = Window::whole(without_byte_order_mark);
-            let mut raw = Interpreter::new(format, options, conventions).ok()?;
-            records::draft(format, &mut window, &mut raw)
+            let mut interpreter = Interpreter::new(format, options, conventions).ok()?;
+            records::draft(format, &mut window, &mut interpreter)
         }
         _ => None,
     }
@@ -253,20 +253,20 @@ fn parse_as(
     Ok(ParsedFile::Interpreted(interpreter.finish()?.into()))
 }
 
-/// Parses a format that states each part of an event. For a Porcupine log, also notes in `raw`
-/// whether it holds several runs or several keys.
+/// Parses a format that states each part of an event. For a Porcupine log, also notes in
+/// `interpreter` whether it holds several runs or several keys.
 fn parse_unambiguous(
     format: Format,
     bytes: &[u8],
     options: &ReadOptions,
-    raw: &mut Interpreter<'_>,
+    interpreter: &mut Interpreter<'_>,
 ) -> Result<Recording, ReadError> {
     match format {
         Format::JsonLines => jsonl::read(bytes, options),
         Format::PorcupineLog => {
             let recording = porcupine::read_log(bytes, options)?;
-            raw.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
-            raw.has_keyed_reads = recording.events.iter().any(porcupine::asks_for_key);
+            interpreter.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
+            interpreter.has_keyed_reads = recording.events.iter().any(porcupine::asks_for_key);
             Ok(recording)
         }
         _ => sessions::read(format, bytes),
@@ -275,20 +275,20 @@ fn parse_unambiguous(
 
 /// Whether the events from [`parse_unambiguous`] have to be changed before they can be used.
 fn needs_interpreting(
-    raw: &Interpreter<'_>,
+    interpreter: &Interpreter<'_>,
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> bool {
     let user_changes_events = rereads(options, conventions) || conventions.clock_error > 0;
-    let has_several_runs = !raw.ledger.account.restarts.is_empty();
-    user_changes_events || has_several_runs || raw.has_keyed_reads
+    let has_several_runs = !interpreter.ledger.account.restarts.is_empty();
+    user_changes_events || has_several_runs || interpreter.has_keyed_reads
 }
 
 /// Fails if the user has named fields although `format` has fixed ones.
-fn reject_renamed_fields(format: Format, raw: &Interpreter<'_>) -> Result<(), ReadError> {
+fn reject_renamed_fields(format: Format, interpreter: &Interpreter<'_>) -> Result<(), ReadError> {
     // Fields for the key or the transaction may be named in any format, since `interpret` reads
     // them.
-    let names_fields = raw
+    let names_fields = interpreter
         .ledger
         .user_reading
         .entries()
@@ -320,27 +320,27 @@ pub(crate) fn read_streaming(
     options: &ReadOptions,
     conventions: &Conventions,
 ) -> Result<Interpreted, ReadError> {
-    let mut raw = Interpreter::new(format, options, conventions)?;
+    let mut interpreter = Interpreter::new(format, options, conventions)?;
     let read_records = match format {
         Format::Records => records::read_json,
         Format::Table => records::read_table,
         _ => {
-            edn::read(text, options, &mut raw)?;
-            return raw.finish();
+            edn::read(text, options, &mut interpreter)?;
+            return interpreter.finish();
         }
     };
-    let read = read_records(text, &mut raw);
-    if !raw.needs_ids {
+    let read = read_records(text, &mut interpreter);
+    if !interpreter.needs_ids {
         read?;
-        return raw.finish();
+        return interpreter.finish();
     }
 
     // Pairing by client is much faster than by id, so ids are used only once that has failed.
     text.rewind()?;
-    raw = Interpreter::new(format, options, conventions)?;
-    raw.needs_ids = true;
-    read_records(text, &mut raw)?;
-    raw.finish()
+    interpreter = Interpreter::new(format, options, conventions)?;
+    interpreter.needs_ids = true;
+    read_records(text, &mut interpreter)?;
+    interpreter.finish()
 }
 
 /// Writes a history file.

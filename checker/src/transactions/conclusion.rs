@@ -22,17 +22,17 @@ pub(super) type AfterVerdict<'a> = &'a dyn Fn(&mut dyn FnMut(&Budget));
 /// With `covers_all_levels`, it also proves violations of levels that the user did not ask about.
 /// Proofs that cannot change the verdict get their budget from the callback `after_verdict`.
 pub(super) fn conclude(
-    results: &Ladder<'_>,
+    ladder: &Ladder<'_>,
     covers_all_levels: bool,
     budget: &Budget,
     after_verdict: AfterVerdict<'_>,
 ) -> (Verdict, Assessment) {
-    let mut assessment = summarize_levels(results);
-    let violated_level = level_that_fails_the_check(results, assessment.asked);
+    let mut assessment = summarize_levels(ladder);
+    let violated_level = level_that_fails_the_check(ladder, assessment.asked);
 
     // Prove each violation. If a proof fails, the bug is ours, so do not blame the database.
     let explainer = LevelExplainer {
-        results,
+        ladder,
         covers_all_levels,
         budget,
         after_verdict,
@@ -50,58 +50,58 @@ pub(super) fn conclude(
     // The proof treats each delete as a write, but in SQL a delete may write nothing. Give no
     // verdict if that difference matters.
     if let Some((level, proof)) = violation
-        && let Some(doubt) = doubt_about_deletes(results, level, proof)
+        && let Some(doubt) = doubt_about_deletes(ladder, level, proof)
     {
         return undecided_without_evidence(doubt, assessment.asked);
     }
 
     let verdict = match violation {
         Some((_, proof)) => Verdict::Illegal(Box::new(proof.evidence.clone())),
-        None => verdict_without_violation(results, &mut assessment),
+        None => verdict_without_violation(ladder, &mut assessment),
     };
 
     // Each proof is a set of transactions that contradict each other. Report them all.
-    assessment.anomalies = anomalies(results, &proofs);
+    assessment.anomalies = anomalies(ladder, &proofs);
     assessment.contradictions = proofs;
     (verdict, assessment)
 }
 
 /// Lists which levels hold and which are broken, without any evidence yet.
-fn summarize_levels(results: &Ladder<'_>) -> Assessment {
+fn summarize_levels(ladder: &Ladder<'_>) -> Assessment {
     Assessment {
-        asked: worst_asked_level(results),
-        levels: results
+        asked: worst_asked_level(ladder),
+        levels: ladder
             .levels()
             .into_iter()
-            .map(|level| (level, results.standing(level)))
+            .map(|level| (level, ladder.standing(level)))
             .collect(),
-        strongest: results.boundary_levels(Standing::Holds),
-        broken_at: results.boundary_levels(Standing::Broken),
+        strongest: ladder.boundary_levels(Standing::Holds),
+        broken_at: ladder.boundary_levels(Standing::Broken),
         ..Assessment::default()
     }
 }
 
 /// Returns the `asked` level if it is broken. If no level was asked for, only the weakest one can
 /// fail the history.
-fn level_that_fails_the_check(results: &Ladder<'_>, asked: Option<Level>) -> Option<Level> {
+fn level_that_fails_the_check(ladder: &Ladder<'_>, asked: Option<Level>) -> Option<Level> {
     let required = asked.unwrap_or(Level::ReadUncommitted);
-    (results.standing(required) == Standing::Broken).then_some(required)
+    (ladder.standing(required) == Standing::Broken).then_some(required)
 }
 
 /// Picks the level that the verdict is about: of those asked for, the first that is broken, or else
 /// undecided, or else holds.
-fn worst_asked_level(results: &Ladder<'_>) -> Option<Level> {
+fn worst_asked_level(ladder: &Ladder<'_>) -> Option<Level> {
     [Standing::Broken, Standing::Undecided, Standing::Holds]
         .into_iter()
         .find_map(|standing| {
-            let mut asked = results.question.levels.iter().copied();
-            asked.find(|&level| results.standing(level) == standing)
+            let mut asked = ladder.question.levels.iter().copied();
+            asked.find(|&level| ladder.standing(level) == standing)
         })
 }
 
 /// Finds the contradictions that prove isolation levels broken.
 struct LevelExplainer<'a, 'h> {
-    results: &'a Ladder<'h>,
+    ladder: &'a Ladder<'h>,
     /// Whether each of the weakest broken levels gets a contradiction.
     covers_all_levels: bool,
     budget: &'a Budget,
@@ -120,7 +120,7 @@ impl LevelExplainer<'_, '_> {
 
         let main_level = violated_level.map(|level| self.weakest_broken_below(level, assessment));
         if let Some(level) = main_level {
-            explain_level(self.results, level, self.budget, &mut explained)?;
+            explain_level(self.ladder, level, self.budget, &mut explained)?;
         }
 
         for &level in &assessment.broken_at {
@@ -128,7 +128,7 @@ impl LevelExplainer<'_, '_> {
                 match assessment.asked {
                     Some(_) => self.explain_after_verdict(level, &mut explained)?,
                     // No level was asked for, so each broken one is a part of the answer.
-                    None => explain_level(self.results, level, self.budget, &mut explained)?,
+                    None => explain_level(self.ladder, level, self.budget, &mut explained)?,
                 }
             }
         }
@@ -141,7 +141,7 @@ impl LevelExplainer<'_, '_> {
     fn weakest_broken_below(&self, violated: Level, assessment: &Assessment) -> Level {
         let mut weakest_broken = assessment.broken_at.iter().copied();
         weakest_broken
-            .find(|&level| self.results.implies(violated, level))
+            .find(|&level| self.ladder.implies(violated, level))
             .unwrap_or(violated)
     }
 
@@ -154,7 +154,7 @@ impl LevelExplainer<'_, '_> {
         let mut result = Ok(());
         (self.after_verdict)(&mut |budget| {
             if !budget.stopped() {
-                result = explain_level(self.results, level, budget, explained);
+                result = explain_level(self.ladder, level, budget, explained);
             }
         });
         result
@@ -166,13 +166,9 @@ fn undecided(reason: Reason) -> Verdict {
 }
 
 /// Why a contradiction proves nothing about the levels that were asked for, if it does not.
-fn doubt_about_deletes(
-    results: &Ladder<'_>,
-    asked: Level,
-    found: &Contradiction,
-) -> Option<Reason> {
-    let levels = results.question.levels.iter();
-    let mut broken = levels.filter(|level| results.standing(**level) == Standing::Broken);
+fn doubt_about_deletes(ladder: &Ladder<'_>, asked: Level, found: &Contradiction) -> Option<Reason> {
+    let levels = ladder.question.levels.iter();
+    let mut broken = levels.filter(|level| ladder.standing(**level) == Standing::Broken);
     (found.rests_on_deletes && broken.all(|level| oracle::minds_deletes(*level))).then(|| {
         Reason::Reading(format!(
             "{asked} is violated ({}) if each delete conflicts with all other writes of its key. In \
@@ -194,20 +190,20 @@ fn undecided_without_evidence(reason: Reason, asked: Option<Level>) -> (Verdict,
 
 /// The verdict if no level that was asked for is broken: a witness, or the reason why there is
 /// none.
-fn verdict_without_violation(results: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
+fn verdict_without_violation(ladder: &Ladder<'_>, assessment: &mut Assessment) -> Verdict {
     let level = assessment.asked.unwrap_or(Level::StrictSerializable);
     if let (Standing::Holds, Some((found_for, order))) =
-        (results.standing(level), results.witness(level))
+        (ladder.standing(level), ladder.witness(level))
     {
         assessment.witnessed = Some(found_for);
         let order = order
             .iter()
-            .map(|&transaction| results.decider.history.index(transaction))
+            .map(|&transaction| ladder.decider.history.index(transaction))
             .collect();
         let partitions = vec![PartitionWitness { key: None, order }];
         return Verdict::Linearizable(Witness { partitions });
     }
-    let gave_up = |level| match results.result(level) {
+    let gave_up = |level| match ladder.result(level) {
         Some(Err(Setback::Undecided(reason))) => Some(reason.clone()),
         _ => None,
     };
@@ -232,7 +228,7 @@ struct ExplainedLevel {
 /// Adds a contradiction for a broken level to `explained`, unless brute force finds that an earlier
 /// one breaks that level too.
 fn explain_level(
-    results: &Ladder<'_>,
+    ladder: &Ladder<'_>,
     level: Level,
     budget: &Budget,
     explained: &mut Vec<ExplainedLevel>,
@@ -249,9 +245,9 @@ fn explain_level(
             return Ok(());
         }
     }
-    if let Some(suspects) = results.refutation(level) {
+    if let Some(suspects) = ladder.refutation(level) {
         let (contradiction, part) =
-            explain::contradiction(&results.decider, level, suspects, budget)?;
+            explain::contradiction(&ladder.decider, level, suspects, budget)?;
         explained.push(ExplainedLevel {
             contradiction,
             part,
@@ -260,12 +256,12 @@ fn explain_level(
     Ok(())
 }
 
-fn anomalies(results: &Ladder<'_>, contradictions: &[Contradiction]) -> Vec<String> {
+fn anomalies(ladder: &Ladder<'_>, contradictions: &[Contradiction]) -> Vec<String> {
     let mut anomalies: Vec<String> = Vec::new();
     if contradictions.is_empty() {
         return anomalies;
     }
-    let flaws = results
+    let flaws = ladder
         .decider
         .versions(Rule::Serializable)
         .flaws

@@ -107,7 +107,7 @@ pub struct Conductor {
     settled_at: BTreeMap<NodeName, Nanos>,
     /// The nodes through which an update has completed since the last heal. A read counts if the
     /// workload has no updates.
-    recovered_nodes: BTreeSet<NodeName>,
+    served_nodes: BTreeSet<NodeName>,
     /// When each node got its first update after the last heal, or its first call that failed.
     first_request_at: BTreeMap<NodeName, Nanos>,
     /// The outcomes of the workload's reads, which can add final reads. `None` for a stored plan
@@ -189,7 +189,7 @@ impl Conductor {
             healed_at: None,
             recovered_after: None,
             settled_at: BTreeMap::new(),
-            recovered_nodes: BTreeSet::new(),
+            served_nodes: BTreeSet::new(),
             first_request_at: BTreeMap::new(),
 
             // Whether each node counts towards a majority.
@@ -434,7 +434,7 @@ impl Conductor {
         // Only a call that began after the last heal shows that the node has recovered.
         let began_after_heal = self.healed_at.is_some_and(|at| request.invoked_at >= at);
         if has_served && began_after_heal {
-            self.recovered_nodes.insert(request.node);
+            self.served_nodes.insert(request.node);
         }
 
         // A call whose outcome is unknown may still take effect, so its process makes no other.

@@ -69,15 +69,15 @@ pub(super) struct World<'a> {
     pub(super) clients: BTreeMap<ProcessId, Client>,
     pub(super) rules: Rules,
     /// The client or injection that awaits each request's result, indexed by the request's ticket.
-    pub(super) requesters: Vec<Asker>,
+    pub(super) askers: Vec<Asker>,
     pub(super) recording: SimRecording,
     pub(super) cores: &'a dyn Cores,
-    pub(super) first_violation: Option<Finding>,
-    pub(super) untested_reasons: Vec<String>,
+    pub(super) breach: Option<Finding>,
+    pub(super) why_broken: Vec<String>,
     pub(super) costs: Costs,
-    pub(super) node_rng: Moments,
-    pub(super) false_message_rng: Chance,
-    pub(super) client_clock_rng: Moments,
+    pub(super) node_moments: Moments,
+    pub(super) lie_chance: Chance,
+    pub(super) client_clock_moments: Moments,
     /// When each open call was made, and how long the completed ones took.
     pub(super) called_at: BTreeMap<ProcessId, Nanos>,
     pub(super) latencies: BTreeMap<Site, Vec<Nanos>>,
@@ -86,7 +86,7 @@ pub(super) struct World<'a> {
     /// Whether a planted bug makes the nodes answer before their records are durable.
     pub(super) acks_before_sync: bool,
     seed: u64,
-    settings: SimKeys,
+    sim_keys: SimKeys,
     guarantees: Guarantees,
     /// Watches whether the cluster gives what it guarantees, if the plan demands that.
     liveness: Option<Liveness>,
@@ -99,7 +99,7 @@ pub(super) struct World<'a> {
     /// report late ones, because the bundled protocols' output for each seed must not change.
     is_user_protocol: bool,
     recent_messages: RecentMessages,
-    availability: Served,
+    served: Served,
     node_log_lines: BTreeSet<String>,
     polls: u64,
     /// How many of the events so far an operator's requests have caused.
@@ -107,9 +107,9 @@ pub(super) struct World<'a> {
     started: bool,
     finished: bool,
     until_breach: bool,
-    abort_reason: Option<BreakOff>,
+    broke_off: Option<BreakOff>,
     breakpoint: Option<Breakpoint>,
-    state_at_breakpoint: Option<Standstill>,
+    standstill: Option<Standstill>,
 }
 
 /// An event that is scheduled for a point in virtual time.
@@ -199,16 +199,16 @@ impl<'a> World<'a> {
         options: SimOptions,
     ) -> Result<Self, SimError> {
         let names = plan.node_names();
-        let records_event_trace = options.story;
-        let recording = SimRecording::begin(plan, records_event_trace)
+        let recording = SimRecording::begin(plan, options.story)
             .map_err(|error| SimError::Recording(error.to_string()))?;
         let nodes = build_nodes(plan, planted_bug);
 
         // All nodes are configured alike, so the first one's guarantees hold for the cluster.
         let guarantees = cores.guarantees(&nodes[0].setup);
-        let settings = plan.keys().sim;
-        let stall_timeout = settings.patience;
-        let liveness = stall_timeout.map(|timeout| Liveness::new(timeout, &guarantees, &names));
+        let sim_keys = plan.keys().sim;
+        let liveness = sim_keys
+            .patience
+            .map(|patience| Liveness::new(patience, &guarantees, &names));
 
         Ok(World {
             // Virtual time and scheduling.
@@ -228,18 +228,18 @@ impl<'a> World<'a> {
             clients: BTreeMap::new(),
             rules: client_rules(plan, cores),
             home_nodes: home_nodes(plan),
-            requesters: Vec::new(),
+            askers: Vec::new(),
             called_at: BTreeMap::new(),
 
             // Random number generators. They are separate, so that one does not disturb another.
             // `Chance` draws in sequence, and `Moments` derives its draws from the virtual time.
             seed: plan.seed,
-            node_rng: Moments::new(plan.seed, "nodes"),
-            false_message_rng: Chance::new(plan.seed, "lies"),
-            client_clock_rng: Moments::new(plan.seed, "client clocks"),
+            node_moments: Moments::new(plan.seed, "nodes"),
+            lie_chance: Chance::new(plan.seed, "lies"),
+            client_clock_moments: Moments::new(plan.seed, "client clocks"),
 
             // Configuration.
-            settings,
+            sim_keys,
             acks_before_sync: matches!(
                 planted_bug,
                 Some(Bug::AckBeforeFsync | Bug::WriteWithoutSync)
@@ -250,9 +250,9 @@ impl<'a> World<'a> {
             // Correctness checks, which have found nothing yet.
             guarantees,
             liveness,
-            first_violation: None,
+            breach: None,
             has_compared_replicas: false,
-            untested_reasons: Vec::new(),
+            why_broken: Vec::new(),
 
             // Logs and statistics.
             recording,
@@ -261,7 +261,7 @@ impl<'a> World<'a> {
             recent_messages: RecentMessages::default(),
             costs: Costs::default(),
             latencies: BTreeMap::new(),
-            availability: Served::default(),
+            served: Served::default(),
 
             // How far the run has got.
             polls: 0,
@@ -270,9 +270,9 @@ impl<'a> World<'a> {
             faults_began: None,
             started: false,
             finished: false,
-            abort_reason: None,
+            broke_off: None,
             breakpoint: None,
-            state_at_breakpoint: None,
+            standstill: None,
         })
     }
 
@@ -292,8 +292,8 @@ impl<'a> World<'a> {
             // Limit the events, because nodes that flood each other might never let the run end.
             self.costs.events += 1;
             if let Some(reason) = self.why_too_busy() {
-                self.untested_reasons.push(reason);
-                self.abort_reason = Some(BreakOff::EventLimit);
+                self.why_broken.push(reason);
+                self.broke_off = Some(BreakOff::EventLimit);
                 break;
             }
             if self.costs.events > EVENTS_MAX {
@@ -328,7 +328,7 @@ impl<'a> World<'a> {
     /// Fails a run whose cluster never began to serve. If a node panicked or broke an invariant,
     /// the run ends normally, so that this is reported instead of the missing leader.
     fn result_of_startup_timeout(&self) -> Result<(), SimError> {
-        if self.first_violation.is_some() {
+        if self.breach.is_some() {
             return Ok(());
         }
         self.show_states_to_observer();
@@ -336,7 +336,7 @@ impl<'a> World<'a> {
     }
 
     fn is_over(&self) -> bool {
-        self.finished || (self.until_breach && self.first_violation.is_some())
+        self.finished || (self.until_breach && self.breach.is_some())
     }
 
     fn handle(&mut self, event: Event<'a>) {
@@ -378,7 +378,7 @@ impl<'a> World<'a> {
                 ..
             } = signal
             {
-                self.availability.completed(self.now);
+                self.served.completed(self.now);
             }
             for command in self.conductor.step(self.now, signal) {
                 self.carry_out(command);
@@ -396,7 +396,7 @@ impl<'a> World<'a> {
                 node,
                 call,
             } => {
-                self.availability.invoked(self.now);
+                self.served.invoked(self.now);
                 self.invoke(process, &node, call);
             }
             Command::Retire { process } => drop(self.clients.remove(&process)),
@@ -538,7 +538,7 @@ impl<'a> World<'a> {
             return;
         };
         breach.what = self.with_names(breach.what);
-        if self.first_violation.is_none() {
+        if self.breach.is_none() {
             let finding = finding::Finding::of_invariant(self.now, breach.invariant, &breach.what);
             self.conductor.monitor().report(finding);
         }
@@ -559,7 +559,7 @@ impl<'a> World<'a> {
     /// Records the run's first violated invariant, and adds it to the story. The run goes on, since
     /// clients may see its effect too.
     pub(super) fn note_breach(&mut self, breach: Breach) {
-        if self.first_violation.is_some() {
+        if self.breach.is_some() {
             return;
         }
         let finding = Finding {
@@ -571,7 +571,7 @@ impl<'a> World<'a> {
             invariant: finding.invariant.clone(),
             seen: finding.seen.clone(),
         });
-        self.first_violation = Some(finding);
+        self.breach = Some(finding);
     }
 
     /// Consumes a finished simulation, and packs its logs, statistics and failures into the result.
@@ -582,7 +582,7 @@ impl<'a> World<'a> {
         self.complete_statistics();
         let mut ending = self.conductor.monitor().end_record(self.now);
         // The decision may yet make a stall of either, when the nodes are gone.
-        if self.abort_reason.is_some() || !summary.final_reads.missing.is_empty() {
+        if self.broke_off.is_some() || !summary.final_reads.missing.is_empty() {
             ending.states = self.states();
         }
         let files = self
@@ -597,22 +597,20 @@ impl<'a> World<'a> {
                 history: files.history,
                 injections: files.injections,
                 status: files.status,
-                // The trace of all events.
                 story: files.story,
-                breach: self.first_violation,
-                // This field takes every reason why the run is invalid, not only dead nodes.
-                deaths: self.untested_reasons,
+                breach: self.breach,
+                deaths: self.why_broken,
                 costs: self.costs,
             },
             // Further observations, for the verdict and the report.
             findings: self.conductor.monitor().findings(),
             // Only the faults that an event triggered. `injections` has all faults.
             strikes: self.conductor.strike_log(),
-            served: self.availability,
+            served: self.served,
             log: self.node_log_lines,
             unreached: self.cores.unreached(),
             ending,
-            broke_off: self.abort_reason,
+            broke_off: self.broke_off,
             faults_began: self.faults_began,
         })
     }
@@ -655,13 +653,13 @@ impl<'a> World<'a> {
 
     /// The party that awaits the result of a request.
     pub(super) fn asker(&self, ticket: u64) -> Option<Asker> {
-        self.requesters.get(usize::try_from(ticket).ok()?).copied()
+        self.askers.get(usize::try_from(ticket).ok()?).copied()
     }
 
     /// Returns the number for a new request, by which its result finds the `asker`.
     pub(super) fn ticket(&mut self, asker: Asker) -> u64 {
-        self.requesters.push(asker);
-        self.requesters.len() as u64 - 1
+        self.askers.push(asker);
+        self.askers.len() as u64 - 1
     }
 }
 

@@ -312,14 +312,14 @@ impl Profile {
 
     /// Whether the values make a field with an ambiguous name a plausible key. If the file has a
     /// key already, such a field is nearly always a node or a counter, so more evidence is needed.
-    fn has_values_of_a_key(&self, doubtful: AmbiguousName, file: &FileFacts) -> bool {
+    fn has_values_of_a_key(&self, name: AmbiguousName, file: &FileFacts) -> bool {
         let is_long = self.calls >= CALLS_TO_TELL;
         let has_key = file.key.is_some();
         let are_numbers = self
             .distinct_values
             .iter()
             .all(|value| matches!(value, Value::Int(_)));
-        match doubtful {
+        match name {
             AmbiguousName::Position if are_numbers && has_key => {
                 is_long && self.movement.comes_back()
             }

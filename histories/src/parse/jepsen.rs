@@ -27,11 +27,14 @@ pub(crate) fn is_log(text: &str) -> bool {
         .is_some_and(|line| dated(line) && line.contains("jepsen"))
 }
 
-/// Parses Jepsen's `history.txt`, which has one event on each line, and hands the events to `raw`.
-/// O(n) in its length.
-pub(crate) fn read_text(text: &str, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
+/// Parses Jepsen's `history.txt`, which has one event on each line, and hands the events to
+/// `interpreter`. O(n) in its length.
+pub(crate) fn read_text(text: &str, interpreter: &mut Interpreter<'_>) -> Result<(), ReadError> {
     let expected = "an event such as 0 :invoke :write 1, with tabs between its parts";
-    let mut events = JepsenEvents { raw, count: 0 };
+    let mut events = JepsenEvents {
+        interpreter,
+        count: 0,
+    };
     let mut follows_error_message = false;
 
     for TextLine {
@@ -41,7 +44,7 @@ pub(crate) fn read_text(text: &str, raw: &mut Interpreter<'_>) -> Result<(), Rea
     } in lines(text)
     {
         if is_comment(line) {
-            events.raw.ledger.count_comment(number);
+            events.interpreter.ledger.count_comment(number);
         } else if let Some(words) = JepsenLine::split(line, 0) {
             follows_error_message = words.ends_in_free_text();
             events.take(words, number, has_newline)?;
@@ -98,8 +101,11 @@ pub fn with_polled_messages(history: &str, text: &str) -> Option<String> {
 
 /// Reads the events of `jepsen.log`; its other lines say nothing that is judged. O(n) in its
 /// length.
-pub(crate) fn read_log(text: &str, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
-    let mut events = JepsenEvents { raw, count: 0 };
+pub(crate) fn read_log(text: &str, interpreter: &mut Interpreter<'_>) -> Result<(), ReadError> {
+    let mut events = JepsenEvents {
+        interpreter,
+        count: 0,
+    };
     for TextLine {
         number,
         line,
@@ -111,7 +117,7 @@ pub(crate) fn read_log(text: &str, raw: &mut Interpreter<'_>) -> Result<(), Read
             events.take(words, number, has_newline)?;
         }
     }
-    events.raw.ledger.account.restarts = restarts(text);
+    events.interpreter.ledger.account.restarts = restarts(text);
     match lines(text).next() {
         Some(TextLine {
             number: line,
@@ -175,7 +181,7 @@ pub(crate) fn logged(line: &str) -> Option<usize> {
 }
 
 struct JepsenEvents<'a, 'r> {
-    raw: &'a mut Interpreter<'r>,
+    interpreter: &'a mut Interpreter<'r>,
     count: u64,
 }
 
@@ -190,7 +196,9 @@ impl JepsenEvents<'_, '_> {
         match words.event() {
             Ok((event, columns)) => {
                 if !has_newline {
-                    self.raw.warnings.push(Warning::NoFinalNewline { line });
+                    self.interpreter
+                        .warnings
+                        .push(Warning::NoFinalNewline { line });
                 }
                 self.add_event(event, line, columns)
             }
@@ -216,12 +224,14 @@ impl JepsenEvents<'_, '_> {
             columns,
             is_indexed: false,
         };
-        self.raw.event(placed, None)
+        self.interpreter.event(placed, None)
     }
 
     /// Warns that the file ends in the middle of `line`.
     fn warn_of_truncated_line(&mut self, line: u32) {
-        self.raw.warnings.push(Warning::TornLastLine { line });
+        self.interpreter
+            .warnings
+            .push(Warning::TornLastLine { line });
     }
 
     fn finish(self, text: &str, expected: &'static str) -> Result<(), ReadError> {

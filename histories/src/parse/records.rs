@@ -50,8 +50,11 @@ pub(crate) use table::has_columns;
 const MEMBERS_MAX: usize = 64;
 
 /// Reads objects of JSON. O(n) in their number.
-pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
-    let mut collector = RecordCollector::new(raw);
+pub(crate) fn read_json(
+    text: &mut Window<'_>,
+    interpreter: &mut Interpreter<'_>,
+) -> Result<(), ReadError> {
+    let mut collector = RecordCollector::new(interpreter);
     collector.layout.spells_null = true;
     let read = json::read(text, &mut collector);
     collector.finish(read)
@@ -60,9 +63,9 @@ pub(crate) fn read_json(text: &mut Window<'_>, raw: &mut Interpreter<'_>) -> Res
 /// Reads a table. O(n) in the number of its rows.
 pub(crate) fn read_table(
     text: &mut Window<'_>,
-    raw: &mut Interpreter<'_>,
+    interpreter: &mut Interpreter<'_>,
 ) -> Result<(), ReadError> {
-    let mut collector = RecordCollector::new(raw);
+    let mut collector = RecordCollector::new(interpreter);
     let read = table::read(text, &mut collector);
     collector.finish(read)
 }
@@ -71,9 +74,9 @@ pub(crate) fn read_table(
 pub(crate) fn draft(
     format: Format,
     text: &mut Window<'_>,
-    raw: &mut Interpreter<'_>,
+    interpreter: &mut Interpreter<'_>,
 ) -> Option<DraftReading> {
-    let mut collector = RecordCollector::new(raw);
+    let mut collector = RecordCollector::new(interpreter);
     // A draft is made for files that cannot be read, so errors are expected here.
     let _ = match format {
         Format::Table => table::read(text, &mut collector),
@@ -86,7 +89,7 @@ pub(crate) fn draft(
 
 /// Takes the records of a file.
 struct RecordCollector<'a, 'r> {
-    raw: &'a mut Interpreter<'r>,
+    interpreter: &'a mut Interpreter<'r>,
     layout: Layout,
     /// The first records, until the layout has been inferred from them.
     sample: Option<Vec<Record>>,
@@ -119,15 +122,15 @@ struct RecordCollector<'a, 'r> {
 }
 
 impl<'a, 'r> RecordCollector<'a, 'r> {
-    fn new(raw: &'a mut Interpreter<'r>) -> Self {
-        raw.has_read_the_key();
-        raw.order = Order::Time;
-        let user_reading = &raw.ledger.user_reading;
-        raw.separates_clients = user_reading
+    fn new(interpreter: &'a mut Interpreter<'r>) -> Self {
+        interpreter.has_read_the_key();
+        interpreter.order = Order::Time;
+        let user_reading = &interpreter.ledger.user_reading;
+        interpreter.separates_clients = user_reading
             .fields(Part::Process)
             .is_some_and(<[_]>::is_empty);
         RecordCollector {
-            layout: Layout::new(user_reading.clone()).for_file(raw),
+            layout: Layout::new(user_reading.clone()).for_file(interpreter),
             sample: Some(Vec::new()),
             first_operation_place: None,
             skipped: Occurrences::default(),
@@ -142,7 +145,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             has_cas: false,
             reads_into_values: false,
             call_links: None,
-            raw,
+            interpreter,
         }
     }
 
@@ -170,7 +173,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         let mut records = self.apply_layout(&rows);
         if are_events {
             self.drop_markers_without_call_id(&mut records);
-            self.call_links = CallLinks::infer(&records, self.raw.needs_ids);
+            self.call_links = CallLinks::infer(&records, self.interpreter.needs_ids);
         }
         if self.call_links.is_some() {
             records = self.apply_layout(&rows);
@@ -208,7 +211,11 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         self.learn_from_values(records, are_events);
         if !are_events {
             let operations = self.apply_layout(rows);
-            durations::infer_timestamp_part(&operations, &mut self.layout, &mut self.raw.ledger);
+            durations::infer_timestamp_part(
+                &operations,
+                &mut self.layout,
+                &mut self.interpreter.ledger,
+            );
         }
         self.apply_layout(rows)
     }
@@ -236,11 +243,11 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     fn learn_from_values(&mut self, records: &[Record], are_events: bool) {
         let sample = Sample::new(records);
         sample.correct(&mut self.layout, are_events);
-        self.raw.cas_answers.answers_are_values = sample.compares_to_values();
+        self.interpreter.cas_answers.answers_are_values = sample.compares_to_values();
         self.reads_into_values = sample.reads_into_values();
         self.outcomes.writes_error_texts = sample.writes_error_texts();
         self.outcomes.has_empty_errors =
-            sample.omits_errors() || self.raw.ledger.user_meaning(EMPTY_ERROR).is_some();
+            sample.omits_errors() || self.interpreter.ledger.user_meaning(EMPTY_ERROR).is_some();
     }
 
     /// Chooses the field of answers: that of an update if possible, and then one with a value.
@@ -300,7 +307,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     /// Makes the field of `cell` the field of answers, and doubts it if it is always empty.
     fn name_answers(&mut self, cell: &record::Cell, has_fillers: bool, line: u32) {
         let name = &self.layout.fields[cell.field as usize].name;
-        self.raw.name_answers(Arc::clone(name));
+        self.interpreter.name_answers(Arc::clone(name));
         // A field that is always empty is unused, or every read has found nothing.
         if (has_fillers || cell.value == Value::Null) && std::mem::take(&mut self.reads_into_values)
         {
@@ -311,11 +318,13 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
                 question,
                 Entry::Ignore(vec![Arc::clone(name)]),
             );
-            self.raw.ledger.doubt(doubt.confirmed_by(Entry::Fields(
-                Part::Output,
-                vec![Arc::clone(name)],
-                None,
-            )));
+            self.interpreter
+                .ledger
+                .doubt(doubt.confirmed_by(Entry::Fields(
+                    Part::Output,
+                    vec![Arc::clone(name)],
+                    None,
+                )));
         }
     }
 
@@ -324,9 +333,10 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         let Some(f) = &record.f else { return };
         let is_whole_operation = !are_events;
 
-        self.raw.updates_answer_with_numbers |= is_update_with_numeric_answer(record);
+        self.interpreter.updates_answer_with_numbers |= is_update_with_numeric_answer(record);
         if is_whole_operation || event::returns(record) {
-            self.outcomes.preview(record, f, &mut self.raw.ledger);
+            self.outcomes
+                .preview(record, f, &mut self.interpreter.ledger);
         }
 
         let Ok((start, end)) = self.layout.start_and_end(record) else {
@@ -367,19 +377,19 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             let Some(shape) = shape else {
                 self.skipped.note(record.line);
                 self.leave_out(record)?;
-                let listed = self.raw.unread_header_fields.len();
+                let listed = self.interpreter.unread_header_fields.len();
                 self.take_settings(record);
                 // Do not list the record's fields as unread, since the whole record is counted as
                 // left out.
-                self.raw.unread_header_fields.truncate(listed);
+                self.interpreter.unread_header_fields.truncate(listed);
                 return Ok(());
             };
-            self.raw.shape = shape;
+            self.interpreter.shape = shape;
             self.first_operation_place = Some(record.start());
             let skipped = self
                 .skipped
                 .warning(|line, times| Warning::LinesSkipped { line, times });
-            self.raw.warnings.extend(skipped);
+            self.interpreter.warnings.extend(skipped);
         }
         self.read(record)
     }
@@ -399,7 +409,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             });
         }
 
-        let ledger = &mut self.raw.ledger;
+        let ledger = &mut self.interpreter.ledger;
         ledger.account.records += 1;
         ledger.count(Counted::LeftOut, Why::NoOperation, record.line);
         Ok(())
@@ -408,7 +418,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     /// The name of a record's first field that may hold operations, unless the user has said to
     /// skip the record or to ignore the field.
     fn field_that_may_hold_operations(&self, record: &Record) -> Option<&Arc<str>> {
-        let user_reading = &self.raw.ledger.user_reading;
+        let user_reading = &self.interpreter.ledger.user_reading;
         let f = record.f.as_ref().map(Function::name);
         if f.is_some_and(|f| user_reading.skips(f)) {
             return None;
@@ -436,7 +446,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             return self.leave_out(record);
         }
         self.layout.note_read(record);
-        match self.raw.shape {
+        match self.interpreter.shape {
             RecordShape::Operations => self.take_operation(record),
             _ => self.take_event(record),
         }
@@ -447,8 +457,8 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
     fn take_settings(&mut self, record: &Record) {
         for cell in &record.cells {
             let name = &self.layout.fields[cell.field as usize].name;
-            if !self.raw.ledger.user_reading.ignores(name) {
-                apply_setting(self.raw, name, &cell.value, record.line);
+            if !self.interpreter.ledger.user_reading.ignores(name) {
+                apply_setting(self.interpreter, name, &cell.value, record.line);
             }
         }
     }
@@ -461,27 +471,30 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
         read_result?;
         let first_place = self.check_required_fields()?;
 
-        let raw = &mut *self.raw;
-        raw.count_time_from(self.clock.origin()?);
-        raw.ledger.fields = self
+        let interpreter = &mut *self.interpreter;
+        interpreter.count_time_from(self.clock.origin()?);
+        interpreter.ledger.fields = self
             .layout
             .fields
             .iter()
             .map(|field| Arc::clone(&field.name))
             .collect();
-        raw.starts_as_empty_text = self.has_numbered_functions;
+        interpreter.starts_as_empty_text = self.has_numbered_functions;
 
-        let unit_warning = self
-            .clock
-            .doubt(first_place, raw.clock_error(), &mut raw.ledger)?;
-        let success_warning = self.outcomes.doubt(&mut raw.ledger);
-        raw.warnings
+        let unit_warning = self.clock.doubt(
+            first_place,
+            interpreter.clock_error(),
+            &mut interpreter.ledger,
+        )?;
+        let success_warning = self.outcomes.doubt(&mut interpreter.ledger);
+        interpreter
+            .warnings
             .extend(unit_warning.into_iter().chain(success_warning));
 
         self.report_layout();
         if let Some(field) = self.call_links.and_then(|links| links.possible_client()) {
             let name = &self.layout.fields[field as usize].name;
-            self.raw.pairing_field = Some(Arc::clone(name));
+            self.interpreter.pairing_field = Some(Arc::clone(name));
         }
         Ok(())
     }
@@ -503,7 +516,7 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
             return Err(ReadError { place, problem });
         };
 
-        if self.raw.shape == RecordShape::Operations && !self.has_ends {
+        if self.interpreter.shape == RecordShape::Operations && !self.has_ends {
             let problem =
                 ReadProblem::NoEnd(self.possible_end_field.as_deref().unwrap_or("FIELD").into());
             return Err(ReadError {
@@ -516,40 +529,40 @@ impl<'a, 'r> RecordCollector<'a, 'r> {
 
     /// Adds the fields that were read to the reading that is printed for the user.
     fn report_layout(&mut self) {
-        let raw = &mut *self.raw;
+        let interpreter = &mut *self.interpreter;
         for entry in self.layout.entries().entries() {
             let is_of_cas = matches!(entry, Entry::Fields(Part::Old | Part::Actual, ..));
             // Leave a doubted answer field out of the printed reading, or reusing that reading
             // would settle the doubt.
-            let mut doubts = raw.ledger.account.doubts.iter();
+            let mut doubts = interpreter.ledger.account.doubts.iter();
             let is_doubted = matches!(entry, Entry::Fields(Part::Output, ..))
                 && doubts.any(|doubt| doubt.as_read.as_ref() == Some(entry));
             if (self.has_cas || !is_of_cas) && !is_doubted {
-                raw.ledger.infer(entry.clone());
+                interpreter.ledger.infer(entry.clone());
             }
         }
     }
 }
 
 /// Copies one setting, such as `"model": "queue"`, into the header, or notes it as unread.
-fn apply_setting(raw: &mut Interpreter<'_>, name: &Arc<str>, value: &Value, line: u32) {
+fn apply_setting(interpreter: &mut Interpreter<'_>, name: &Arc<str>, value: &Value, line: u32) {
     let normalized_name = words(name).concat();
     match (&*normalized_name, value) {
         ("model", Value::Str(word)) if let Some(model) = Model::from_name(word) => {
-            raw.header.model = Some(model);
+            interpreter.header.model = Some(model);
         }
         ("promise", Value::Str(word)) if let Ok(promise) = word.parse() => {
-            raw.header.set_promise(promise);
+            interpreter.header.set_promise(promise);
         }
         ("level", Value::Str(word)) if let Ok(level) = word.parse() => {
-            raw.header.set_level(level);
+            interpreter.header.set_level(level);
         }
         ("initial" | "initialvalue", _) if is_one_value(value) => {
-            raw.header.initial = Some(value.clone());
-            doubt_initial_value(name, line, &mut raw.ledger);
+            interpreter.header.initial = Some(value.clone());
+            doubt_initial_value(name, line, &mut interpreter.ledger);
         }
         _ => {
-            let unread = &mut raw.unread_header_fields;
+            let unread = &mut interpreter.unread_header_fields;
             if unread.len() < MEMBERS_MAX && !unread.contains(name) {
                 unread.push(Arc::clone(name));
             }

@@ -38,7 +38,7 @@ pub(super) struct Socket {
     pub(super) error: Option<Errno>,
     /// The supervisor's copy of the socket's descriptor. While that exists, the socket is open.
     pub(super) file: Weak<Descriptor>,
-    pub(super) buffer_estimate: Burst,
+    pub(super) burst: Burst,
 }
 
 /// How far a socket's `connect` has come, if that call did not wait for the result.

@@ -184,7 +184,7 @@ impl Network {
         // partial or retried send, stop trusting it.
         let takes_several_writes = call.progress < total || call.has_waited;
         if takes_several_writes {
-            self.sockets[socket_index].buffer_estimate.may_be_full = true;
+            self.sockets[socket_index].burst.may_be_full = true;
         }
         // Record a full buffer, because a real TCP socket might have behaved differently.
         let is_buffer_full = sent < bytes.len();
@@ -211,7 +211,7 @@ impl Network {
         } else {
             self.sockets[peer].file.upgrade()
         };
-        let burst = &mut self.sockets[index].buffer_estimate;
+        let burst = &mut self.sockets[index].burst;
         if burst.is_over() && burst.renew(descriptor, receiver.as_deref())? {
             machine.journal.note_difference(Difference::FullSocket);
         }
@@ -271,7 +271,7 @@ impl Network {
         let Some(index) = self.tcp_index(descriptor) else {
             return Ok(());
         };
-        self.sockets[index].buffer_estimate.may_be_full = true;
+        self.sockets[index].burst.may_be_full = true;
         if let Some(peer) = self.sockets[index].peer {
             self.suspend_relay_shortcut(peer);
         }

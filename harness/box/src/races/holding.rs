@@ -37,7 +37,7 @@ pub(crate) struct Holding {
     only_hit_to_hold: Option<u64>,
     /// The hits on each host since the run began.
     all_hits: BTreeMap<Host, u64>,
-    random_streams: Moments,
+    moments: Moments,
     period: u64,
     usage: BTreeMap<Host, Usage>,
     holds: Vec<Hold>,
@@ -65,7 +65,7 @@ impl Holding {
             instructions: order.breakpoints.clone(),
             only_hit_to_hold: order.hit,
             all_hits: BTreeMap::new(),
-            random_streams: Moments::new(order.seed, &name),
+            moments: Moments::new(order.seed, &name),
             period: 0,
             usage: BTreeMap::new(),
             holds: Vec::new(),
@@ -127,21 +127,21 @@ impl Holding {
         let thread_id = thread_state.stable_id.key;
         let location_seed = thread_id ^ instruction.offset;
         let time_seed = Nanos(machine.moment + hits.of_this_breakpoint);
-        let mut rng = self.random_streams.at(location_seed, time_seed);
+        let mut chance = self.moments.at(location_seed, time_seed);
 
         let should_hold = match self.only_hit_to_hold {
             // The run was configured to hold only at the nth hit on each host.
             Some(chosen_hit) => hits.of_all_breakpoints == chosen_hit,
             // The nth hit holds with the probability `EARLY_HITS / (EARLY_HITS + n)`. That falls
             // with each hit, so that hot code does not get all the holds.
-            None => rng.below(EARLY_HITS + hits.of_this_breakpoint) < EARLY_HITS,
+            None => chance.below(EARLY_HITS + hits.of_this_breakpoint) < EARLY_HITS,
         };
         if !should_hold {
             return Ok(None);
         }
 
         // Charge the hold to the host's budget, which keeps a correct system from stalling.
-        let duration = rng.between(MILLISECOND, HOLD_MAX);
+        let duration = chance.between(MILLISECOND, HOLD_MAX);
         self.usage.entry(host).or_default().held_nanos += duration;
         Ok(Some(duration))
     }

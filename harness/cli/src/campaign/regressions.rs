@@ -117,7 +117,7 @@ impl Regressions<'_> {
         let missing = summary.missing_occurrence();
         let mut remarks = summary.remarks();
 
-        if summary.failed_run.is_none() {
+        if summary.red_run.is_none() {
             self.ensure_conclusive(&summary, required_runs)?;
             if let Some(stored) = regression.unshrunk
                 && let Some(today) = self.plan_for_today(stored)?
@@ -128,10 +128,10 @@ impl Regressions<'_> {
                 remarks += &summary.remarks();
             }
         }
-        if let Some(failed_run) = &summary.failed_run {
+        if let Some(red_run) = &summary.red_run {
             console::tell(&format!("{name} is red again"));
-            RunFolder::open(failed_run.folder())?.point_latest_here(self.out);
-            return Ok(Some(as_extra_run(failed_run)));
+            RunFolder::open(red_run.folder())?.point_latest_here(self.out);
+            return Ok(Some(as_extra_run(red_run)));
         }
 
         self.ensure_conclusive(&summary, required_runs)?;

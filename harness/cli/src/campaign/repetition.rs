@@ -104,7 +104,7 @@ pub(crate) struct RerunResults {
     pub(crate) other_finding: Option<String>,
     /// The first run with a violation that is not merely counted. It has ended the repetition,
     /// unless that measures a rate: then it is a run with another finding.
-    pub(crate) failed_run: Option<DecidedRun>,
+    pub(crate) red_run: Option<DecidedRun>,
     pub(crate) is_interrupted: bool,
     /// Whether a run had a symptom that nothing explains. No number of passes outweighs that.
     pub(crate) has_open_run: bool,
@@ -124,7 +124,7 @@ impl Repetition<'_> {
     /// If too many runs test nothing, or on a usage error.
     pub(crate) fn until(&self, goal: Goal) -> Result<RerunResults, Failure> {
         let reruns = self.until_reached_or_hopeless(goal)?;
-        let is_red = reruns.failed_run.is_some() && goal.ends_at_violation();
+        let is_red = reruns.red_run.is_some() && goal.ends_at_violation();
         if reruns.is_hopeless() && !reruns.is_interrupted && !is_red {
             return Err(Failure::Broken(anyhow!("{}", reruns.remarks().trim())));
         }
@@ -199,7 +199,7 @@ impl Repetition<'_> {
                 break;
             }
         }
-        summary.failed_run = violation;
+        summary.red_run = violation;
         Ok(summary)
     }
 
@@ -374,7 +374,7 @@ impl Repetition<'_> {
             made: results.runs() + results.unfinished().len() as u64,
             others: other_findings,
             other_finding: self.describe_other_finding(results),
-            failed_run: None,
+            red_run: None,
             is_interrupted: results.is_interrupted(),
             has_open_run: main_cause.is_some_and(|cause| cause.open),
             untested: untested - tolerated,
@@ -447,7 +447,7 @@ impl RerunResults {
     /// Whether the runs show that the rate `was` has fallen.
     pub(crate) fn has_fallen_from(&self, was: Rate) -> bool {
         let needed = self.passes_needed(was);
-        self.failed_run.is_none() && needed.is_some_and(|needed| self.rate.runs >= needed)
+        self.red_run.is_none() && needed.is_some_and(|needed| self.rate.runs >= needed)
     }
 
     /// How many passes reach the goal. If untested runs make a proof impossible, the usual number

@@ -353,7 +353,7 @@ impl RunResult {
     pub(crate) fn recorded(id: RunId, run: &DecidedRun) -> Self {
         let report = run.report();
         let mut result = RunResult::from_report(id, &report);
-        result.load_triggered_faults(run);
+        result.load_strikes(run);
 
         RunResult {
             coverage: run.coverage.clone(),
@@ -398,7 +398,7 @@ impl RunResult {
 
     /// Reads the log of the faults that events triggered. A run that ended early has no such log,
     /// so they are then counted from its injections.
-    fn load_triggered_faults(&mut self, run: &DecidedRun) {
+    fn load_strikes(&mut self, run: &DecidedRun) {
         let folder = RunFolder::open(run.folder()).ok();
         match folder.and_then(|folder| folder.strikes()) {
             Some(log) => self.strikes = log,

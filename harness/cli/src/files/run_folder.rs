@@ -65,8 +65,8 @@ pub(crate) struct RunEnd {
     /// Further reasons why the run cannot count as a test. Releases before 0.1.2 stored node
     /// crashes in this field.
     #[serde(rename = "deaths")]
-    pub(crate) untested_reasons: Vec<String>,
-    /// The kind of reason that `untested_reasons` gives, if it is known.
+    pub(crate) why_broken: Vec<String>,
+    /// The kind of reason that `why_broken` gives, if it is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) broke_off: Option<BreakOff>,
     /// What the lab observed at the end of the run. It has its own file, and is not in

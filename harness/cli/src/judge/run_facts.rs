@@ -19,7 +19,7 @@ pub(super) fn evidence<'a>(
     let mut evidence = Evidence::new(plan, history, &end.summary);
     evidence.findings = &end.findings;
     evidence.ending = end.ending.as_ref();
-    evidence.remarks = &end.untested_reasons;
+    evidence.remarks = &end.why_broken;
     evidence.broke_off = end.broke_off;
     evidence.spinning = end.spinning.as_ref();
     evidence.events = &file.recording.events;
@@ -33,7 +33,7 @@ pub(super) fn evidence<'a>(
 /// The facts that the report of every run has.
 pub(super) fn of<'a>(plan: &'a RunSpec, end: &'a RunEnd, decision: &'a Decision) -> RunFacts<'a> {
     let mut run = RunFacts::of(plan, &end.summary).decided(decision);
-    run.deaths = &end.untested_reasons;
+    run.deaths = &end.why_broken;
     run.ending = end.ending.as_ref();
     run.stopped_early = end.stopped_early.as_ref();
     run.costs = end.costs.as_ref().map(|counted| costs(counted, plan, end));

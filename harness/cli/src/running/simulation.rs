@@ -67,7 +67,7 @@ fn run_end(run: SimRun) -> RunEnd {
         silence_is_excused: has_silence && run.findings.is_empty(),
         summary: ended.summary,
         findings: run.findings,
-        untested_reasons: ended.deaths,
+        why_broken: ended.deaths,
         broke_off: run.broke_off,
         ending: Some(run.ending),
         breach: ended.breach,

@@ -479,17 +479,17 @@ fn partial_run_end(ending: &Ending) -> Option<RunEnd> {
     let mut end = RunEnd::default();
     match ending {
         Ending::Stalled(why) => {
-            end.untested_reasons.push(why.clone());
+            end.why_broken.push(why.clone());
             end.broke_off = Some(BreakOff::VirtualLab);
         }
         Ending::Overrun { host, thread } => {
             let node = breakpoints::node_on(*host);
-            end.untested_reasons.push(describe_overrun(&node, thread));
+            end.why_broken.push(describe_overrun(&node, thread));
             end.broke_off = Some(BreakOff::VirtualLab);
             end.spinning = Some(node);
         }
         Ending::Interrupted => {
-            end.untested_reasons.push(CUT_OFF.to_owned());
+            end.why_broken.push(CUT_OFF.to_owned());
             end.summary.interrupted = true;
         }
         _ => return None,

@@ -94,10 +94,9 @@ pub(crate) fn run<'a>(
 
     // Save the final results, with the command that would continue the search.
     hunter.conclude(setup.follow_up_command.clone());
-    let all_runs = hunter.sweep;
     Ok(FinishedHunt {
-        files: all_runs.files.clone(),
-        results: all_runs.into_results(),
+        files: hunter.sweep.files.clone(),
+        results: hunter.sweep.into_results(),
         first: first_finding,
         shrunk,
         why_nothing_ran,

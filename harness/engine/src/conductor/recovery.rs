@@ -188,7 +188,7 @@ impl Conductor {
     pub(super) fn recover_again(&mut self) {
         self.healed_at = None;
         self.recovered_after = None;
-        self.recovered_nodes.clear();
+        self.served_nodes.clear();
         self.first_request_at.clear();
         self.forget_present();
         self.deadline = self.now + self.healing_time();
@@ -227,7 +227,7 @@ impl Conductor {
     /// awaited, since the run has its finding.
     pub(super) fn unserved_nodes(&self) -> Vec<NodeName> {
         let mut silent = self.remaining();
-        let has_served = |name: &NodeName| self.has_program || self.recovered_nodes.contains(name);
+        let has_served = |name: &NodeName| self.has_program || self.served_nodes.contains(name);
         silent.retain(|name| !(has_served(name) && self.is_present(name)));
         if self.real_time.is_some() && self.monitor.has_crash() {
             silent.retain(|name| !self.monitor.has_died(name));

@@ -34,7 +34,7 @@ const SPAN_MIN: Duration = Duration::from_micros(10);
 
 /// A fault that a trigger has chosen to inject, with its nodes and times.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct TriggeredFault {
+pub(crate) struct ChosenStrike {
     pub(crate) kind: FaultKind,
     pub(crate) fault: Fault,
     pub(crate) start_delay: Duration,
@@ -112,7 +112,7 @@ struct Armed {
 
 #[derive(Clone, Debug)]
 struct Deferred {
-    decision: TriggeredFault,
+    chosen_strike: ChosenStrike,
     /// A sample of the kind of event that the deferred fault waits for; `None` for any event.
     awaited: Option<NodeEvent>,
     events_to_skip: u64,
@@ -212,7 +212,7 @@ impl ArmedTriggers {
         node: usize,
         event: &NodeEvent,
         calm: Duration,
-    ) -> Vec<TriggeredFault> {
+    ) -> Vec<ChosenStrike> {
         if node >= self.nodes.len() {
             return Vec::new();
         }
@@ -239,7 +239,7 @@ impl ArmedTriggers {
         node: usize,
         event: &NodeEvent,
         time_without_faults: Duration,
-    ) -> Vec<TriggeredFault> {
+    ) -> Vec<ChosenStrike> {
         // A fault may hit a sender together with its receivers, so keep track of them.
         self.remember_receivers_if_send(node, event);
 
@@ -323,8 +323,8 @@ impl ArmedTriggers {
         now: Nanos,
         node: usize,
         event: &NodeEvent,
-    ) -> Vec<TriggeredFault> {
-        let mut decisions = Vec::new();
+    ) -> Vec<ChosenStrike> {
+        let mut chosen_strikes = Vec::new();
         for index in 0..self.triggers.len() {
             let armed = &mut self.triggers[index];
             let may_fire = armed.trigger.on == EventPattern::MemberChange
@@ -332,10 +332,10 @@ impl ArmedTriggers {
                 && armed.episode_end.is_none_or(|end| now <= end)
                 && !armed.yields_to(&self.earlier, now);
             if may_fire && self.chance.percent(armed.trigger.percent) {
-                decisions.extend(self.fire(index, now, node, event));
+                chosen_strikes.extend(self.fire(index, now, node, event));
             }
         }
-        decisions
+        chosen_strikes
     }
 
     /// The triggers that have never fired, with their numbers from 1. A trigger that skipped an
@@ -403,7 +403,7 @@ impl ArmedTriggers {
         now: Nanos,
         node: usize,
         event: &NodeEvent,
-    ) -> Option<TriggeredFault> {
+    ) -> Option<ChosenStrike> {
         let is_alike = |other: &NodeEvent| discriminant(other) == discriminant(event);
         let is_output = matches!(
             event,
@@ -421,7 +421,7 @@ impl ArmedTriggers {
             deferred.events_to_skip -= 1;
             return None;
         }
-        slot.take().map(|deferred| deferred.decision)
+        slot.take().map(|deferred| deferred.chosen_strike)
     }
 
     /// Fires the trigger with this index, and returns the fault to inject now. Returns `None` if
@@ -432,22 +432,22 @@ impl ArmedTriggers {
         now: Nanos,
         node: usize,
         event: &NodeEvent,
-    ) -> Option<TriggeredFault> {
+    ) -> Option<ChosenStrike> {
         self.record_firing(index, now);
 
         let receiver = event
             .peer()
             .filter(|peer| *peer < self.nodes.len() && *peer != node);
-        let decision = self.draw(index, node, receiver);
-        self.focus_on_lagging_node(&decision);
+        let chosen_strike = self.draw(index, node, receiver);
+        self.focus_on_lagging_node(&chosen_strike);
 
         let trigger = &self.triggers[index].trigger;
         if self.chance.percent(trigger.defer) {
             let expires_at = now + trigger.duration.min;
-            self.defer(decision, node, receiver, expires_at);
+            self.defer(chosen_strike, node, receiver, expires_at);
             return None;
         }
-        Some(decision)
+        Some(chosen_strike)
     }
 
     /// Counts a firing against the trigger's limit, and begins an episode if it is one on `calm`.
@@ -464,9 +464,9 @@ impl ArmedTriggers {
 
     /// If the fault makes a node fall behind, lets only that node's disk calls fire the group's
     /// triggers, which the busy nodes would otherwise use up.
-    fn focus_on_lagging_node(&mut self, decision: &TriggeredFault) {
-        if let Some(goal) = decision.backlog_goal {
-            for armed in group(&mut self.triggers, decision.is_of_added_trigger) {
+    fn focus_on_lagging_node(&mut self, chosen_strike: &ChosenStrike) {
+        if let Some(goal) = chosen_strike.backlog_goal {
+            for armed in group(&mut self.triggers, chosen_strike.is_of_added_trigger) {
                 armed.lagging = Some(goal.node);
             }
         }
@@ -476,7 +476,7 @@ impl ArmedTriggers {
     /// `until`.
     fn defer(
         &mut self,
-        decision: TriggeredFault,
+        chosen_strike: ChosenStrike,
         node: usize,
         receiver: Option<usize>,
         until: Nanos,
@@ -490,7 +490,7 @@ impl ArmedTriggers {
             _ => node,
         };
         self.deferred[watched] = Some(Deferred {
-            decision,
+            chosen_strike,
             awaited,
             events_to_skip: self.chance.log_uniform(1, PASSED_MAX + 1) - 1,
             until,
@@ -516,7 +516,7 @@ impl ArmedTriggers {
     /// is a send, `receiver` gets the message.
     ///
     /// Seeded runs depend on every random draw here and on their order, also on the unused ones.
-    fn draw(&mut self, index: usize, node: usize, receiver: Option<usize>) -> TriggeredFault {
+    fn draw(&mut self, index: usize, node: usize, receiver: Option<usize>) -> ChosenStrike {
         let allowed = &self.triggers[index].trigger.strike;
         let strike = allowed[self.chance.index(allowed.len())];
 
@@ -611,7 +611,7 @@ impl ArmedTriggers {
         fault: Fault,
         victim: usize,
         duration: Duration,
-    ) -> TriggeredFault {
+    ) -> ChosenStrike {
         let trigger = &self.triggers[trigger_index].trigger;
         let chance = &mut self.chance;
 
@@ -629,7 +629,7 @@ impl ArmedTriggers {
             node: victim,
         });
 
-        TriggeredFault {
+        ChosenStrike {
             kind,
             fault,
             node_to_reset: resets_connections.then_some(victim),

@@ -23,7 +23,7 @@ use crate::cluster::status::Role;
 use crate::fault::FaultKind;
 use crate::units::span::{self, SpanRange};
 
-pub(crate) use armed::{ArmedTriggers, TriggeredFault};
+pub(crate) use armed::{ArmedTriggers, ChosenStrike};
 pub use call::{CallPattern, DiskCall};
 pub use calm::Awaited;
 pub(crate) use calm::Calm;

@@ -66,7 +66,7 @@ impl NodeWatch {
     pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
         let nodes = &plan.node_names();
         let is_virtual = runs_in_virtual_time(plan);
-        let feature_flags = plan.behaviours();
+        let behaviours = plan.behaviours();
         let has_services = !plan.service_names().is_empty();
 
         NodeWatch {
@@ -87,7 +87,7 @@ impl NodeWatch {
             services: has_services.then(ServiceWatch::default),
 
             // What to record, and where.
-            records_handled_symptoms: feature_flags.records_everything,
+            records_handled_symptoms: behaviours.records_everything,
             findings_path: folder.file(Finding::FILE),
 
             // Nothing has happened yet.

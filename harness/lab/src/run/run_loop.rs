@@ -72,24 +72,24 @@ pub(super) struct RunLoop {
     /// Runs the commands of the user, if there are any.
     shell: Option<Arc<Shell>>,
     injections: Injections,
-    blocked_syscalls: Option<HeldCalls>,
+    held_calls: Option<HeldCalls>,
     fault_tasks: FuturesUnordered<BoxFuture<'static, FaultReport>>,
     recording: Recording,
     journal: Journal<File>,
     journal_path: PathBuf,
-    status_poller: Observer,
+    observer: Observer,
     node_watch: NodeWatch,
     programs: Option<TestPrograms>,
-    clients: Processes,
+    processes: Processes,
     /// The test write of a padded value. It is taken when it is made.
-    value_size_probe: Option<ValueTrial>,
+    value_trial: Option<ValueTrial>,
     signals: mpsc::UnboundedReceiver<Signal>,
     death_receiver: mpsc::UnboundedReceiver<Death>,
     fatal_errors: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
-    feature_flags: Behaviours,
-    breakpoint_switch: HoldSwitch,
-    call_counts: Tally,
+    behaviours: Behaviours,
+    hold_switch: HoldSwitch,
+    tally: Tally,
     next_wake_up: Option<Nanos>,
     ticks: Interval,
 }
@@ -181,15 +181,15 @@ impl RunLoop {
             programs: test_context.clone().map(TestPrograms::new),
             injections: Injections::new(Arc::clone(&lab), plan.verify_timeout)
                 .with_user_faults(test_context),
-            blocked_syscalls: HeldCalls::from_plan(plan, &lab, event_sink.as_ref()),
+            held_calls: HeldCalls::from_plan(plan, &lab, event_sink.as_ref()),
             fault_tasks: FuturesUnordered::new(),
             recording,
             journal,
             journal_path,
-            status_poller: Observer::create(&folder, &node_names, &lab)?,
+            observer: Observer::create(&folder, &node_names, &lab)?,
             node_watch: NodeWatch::new(&lab, &folder, plan),
-            clients: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
-            value_size_probe: ValueTrial::of(plan),
+            processes: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
+            value_trial: ValueTrial::of(plan),
             node_names,
             data_folder_owners,
             folder,
@@ -199,9 +199,9 @@ impl RunLoop {
             death_receiver,
             fatal_errors,
             deaths: Vec::new(),
-            feature_flags: plan.behaviours(),
-            breakpoint_switch: HoldSwitch::of(plan),
-            call_counts: Tally::default(),
+            behaviours: plan.behaviours(),
+            hold_switch: HoldSwitch::of(plan),
+            tally: Tally::default(),
             next_wake_up: None,
         })
     }
@@ -426,16 +426,16 @@ impl RunLoop {
 
     fn signal(&mut self, signal: Signal) -> Vec<Command> {
         if let Signal::Replied { ending, .. } = &signal {
-            self.call_counts.count(ending);
+            self.tally.count(ending);
         }
-        if let Some(held) = &mut self.blocked_syscalls {
+        if let Some(held) = &mut self.held_calls {
             held.note(&signal);
         }
         let commands = self.conductor.step(self.clock.now(), signal);
-        if let Some(held) = &mut self.blocked_syscalls {
+        if let Some(held) = &mut self.held_calls {
             held.follow(&self.conductor);
         }
-        self.breakpoint_switch.follow(self.conductor.phase());
+        self.hold_switch.follow(self.conductor.phase());
         commands
     }
 
@@ -452,8 +452,8 @@ impl RunLoop {
 
     fn observe(&mut self, now: Nanos) -> Result<ClusterStatus, LabError> {
         self.check_resources()?;
-        let status = self.status_poller.sample(now)?;
-        let answers = self.status_poller.new_answers();
+        let status = self.observer.sample(now)?;
+        let answers = self.observer.new_answers();
         self.node_watch.awaited_program_pid = self
             .programs
             .as_ref()
@@ -477,7 +477,7 @@ impl RunLoop {
         let faults = self.journal.active().collect();
         (self.options.progress)(&Progress {
             leaderless: self.lab.is_leaderless(),
-            ..self.call_counts.progress(now, phase, &status, faults)
+            ..self.tally.progress(now, phase, &status, faults)
         });
         Ok(status)
     }
@@ -488,8 +488,8 @@ impl RunLoop {
                 process,
                 node,
                 call,
-            } => self.clients.invoke(process, node, call),
-            Command::Retire { process } => self.clients.retire(process),
+            } => self.processes.invoke(process, node, call),
+            Command::Retire { process } => self.processes.retire(process),
             Command::WakeAt(point) => self.next_wake_up = Some(point),
             Command::Inject {
                 injection,
@@ -533,7 +533,7 @@ impl RunLoop {
 
     /// Records a finished injection or heal, and reports it to the conductor.
     fn finish_fault_work(&mut self, work: FaultReport) -> Result<Vec<Command>, LabError> {
-        if self.feature_flags.records_everything {
+        if self.behaviours.records_everything {
             self.node_watch
                 .collect_sightings(self.clock.now(), &mut self.conductor);
         }

@@ -352,7 +352,7 @@ impl World<'_> {
 
     /// For how long an admin task follows redirects before it asks the real leader.
     fn redirect_time_limit(&self) -> Duration {
-        match self.settings.patience {
+        match self.sim_keys.patience {
             Some(_) => FIRST_TRIES,
             None => self.faults.verify_timeout - self.faults.verify_timeout / 2,
         }

@@ -63,7 +63,7 @@ impl World<'_> {
     /// converge. Only a finding and the story of a broken invariant are kept, so the files of a
     /// pass are the same with and without this check.
     fn catch_up(&mut self) {
-        let is_due = self.conductor.has_recovered() && self.first_violation.is_none();
+        let is_due = self.conductor.has_recovered() && self.breach.is_none();
         if !is_due || !self.conductor.monitor().rules().divergence || self.is_settled() {
             return;
         }
@@ -84,7 +84,7 @@ impl World<'_> {
         self.now = ended_at;
         self.costs = costs;
         self.traffic = traffic;
-        if self.first_violation.is_none() {
+        if self.breach.is_none() {
             self.recording.truncate_story(story_length);
         }
     }

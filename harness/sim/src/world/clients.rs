@@ -26,7 +26,7 @@ impl World<'_> {
             call: call_in_words(&call),
         });
         let client = self.clients.entry(process).or_insert_with(|| {
-            let mut clock = self.client_clock_rng.at(process.0, Nanos::ZERO);
+            let mut clock = self.client_clock_moments.at(process.0, Nanos::ZERO);
             let ahead = clock.below(CLIENT_AHEAD_MAX);
             Client::new(process, Duration::from_nanos(ahead))
         });
@@ -38,7 +38,7 @@ impl World<'_> {
     /// as a late timeout, is ignored.
     pub(crate) fn heard(&mut self, ticket: u64, heard: Heard) {
         let Some(asker) = self
-            .requesters
+            .askers
             .get_mut(usize::try_from(ticket).unwrap_or(usize::MAX))
         else {
             return;

@@ -435,7 +435,7 @@ impl World<'_> {
             }
             if let Err(error) = self.start(place) {
                 self.ended_by_itself(place, &format!("cannot start: {}", error.reason));
-                self.untested_reasons.push(error.to_string());
+                self.why_broken.push(error.to_string());
                 return Err(error.to_string());
             }
         }
@@ -453,8 +453,8 @@ impl World<'_> {
     fn resume(&mut self, place: usize) {
         self.nodes[place].paused = false;
         self.disturb();
-        if self.settings.shuffle_after_pause {
-            self.nodes[place].shuffle_inbox(&mut self.node_rng.at(place as u64, self.now));
+        if self.sim_keys.shuffle_after_pause {
+            self.nodes[place].shuffle_inbox(&mut self.node_moments.at(place as u64, self.now));
         }
         self.recording
             .add_to_story(self.now, || Happening::Resumed {

@@ -46,7 +46,7 @@ impl<'a> World<'a> {
     /// Starts a node with what its disk kept.
     pub(crate) fn start(&mut self, place: usize) -> Result<(), StartError> {
         let node = &mut self.nodes[place];
-        if self.settings.fresh_seeds && node.life > 0 {
+        if self.sim_keys.fresh_seeds && node.life > 0 {
             let mut chance = Chance::new(self.seed, &format!("start {}", node.life));
             node.setup.seed = chance.below(u64::MAX);
         }
@@ -58,7 +58,7 @@ impl<'a> World<'a> {
         }
         self.report_audit_breach();
         self.disturb();
-        let mut chance = self.node_rng.at(place as u64, self.now);
+        let mut chance = self.node_moments.at(place as u64, self.now);
         let first = chance.between(0, nanos(TICK));
         let at = self.now + Duration::from_nanos(first);
         self.agenda.put(at, Event::Tick { node: place, life });
@@ -77,7 +77,7 @@ impl<'a> World<'a> {
         if !node.is_up() {
             return;
         }
-        let mut chance = self.node_rng.at(place as u64, self.now);
+        let mut chance = self.node_moments.at(place as u64, self.now);
         let kept = node.survivors(&mut chance);
         let lost = node.die() - kept;
         self.cores.save(place, kept);
@@ -158,13 +158,13 @@ impl<'a> World<'a> {
     pub(crate) fn push_input(&mut self, place: usize, input: Input<'a>) {
         let node = &mut self.nodes[place];
         node.inbox.push_back(input);
-        let Some(busy) = self.settings.busy else {
+        let Some(busy) = self.sim_keys.busy else {
             return self.work(place);
         };
 
         if !std::mem::replace(&mut node.is_waking, true) {
             let wait = self
-                .node_rng
+                .node_moments
                 .at(place as u64, self.now)
                 .between(0, nanos(busy));
             let life = node.life;
@@ -217,7 +217,7 @@ impl<'a> World<'a> {
         if std::mem::replace(&mut node.awaits_blocking_tasks, true) {
             return;
         }
-        let takes = BLOCKING_TASKS.draw(&mut self.node_rng.at(place as u64, self.now));
+        let takes = BLOCKING_TASKS.draw(&mut self.node_moments.at(place as u64, self.now));
         let life = node.life;
         let event = Event::BlockingTasksEnd { node: place, life };
         self.agenda.put(self.now + takes, event);
@@ -317,7 +317,7 @@ impl<'a> World<'a> {
 
     /// Starts a disk write of `records` records, and schedules its completion.
     fn save(&mut self, place: usize, records: usize) {
-        let takes = SYNC.draw(&mut self.node_rng.at(place as u64, self.now));
+        let takes = SYNC.draw(&mut self.node_moments.at(place as u64, self.now));
         let node = &mut self.nodes[place];
         let life = node.life;
         let at = self.now + takes + node.disk_delay;
@@ -455,7 +455,7 @@ impl<'a> World<'a> {
             return message;
         }
         let before = node.previous_message.replace(message.copy());
-        let lies = self.false_message_rng.percent(LIES);
+        let lies = self.lie_chance.percent(LIES);
         match before {
             Some(earlier) if lies => earlier,
             _ => message,
@@ -498,7 +498,7 @@ impl<'a> World<'a> {
         }
         let node = &mut self.nodes[place];
         node.unanswered_tickets.remove(&ticket);
-        let lies = node.lies && self.false_message_rng.percent(LIES);
+        let lies = node.lies && self.lie_chance.percent(LIES);
         let reply = if lies { falsified(reply) } else { reply };
         let leader = match &reply {
             Reply::NotLeader { leader } => leader.and_then(|id| self.place_of(id)),

@@ -38,7 +38,7 @@ impl World<'_> {
         if self.liveness.is_none() {
             return;
         }
-        if self.first_violation.is_some() {
+        if self.breach.is_some() {
             return self.stop_watching_progress();
         }
 

@@ -14,7 +14,7 @@ impl World<'_> {
         // Check the breakpoint once more, since a finding at the run's end lies after its last
         // event.
         self.stops_before(Nanos(self.now.0 + 1));
-        Ok(self.state_at_breakpoint)
+        Ok(self.standstill)
     }
 
     /// Whether the run stops before an event at this time.
@@ -28,7 +28,7 @@ impl World<'_> {
             // Go on until the call returns: a redirected client gets several answers, and the last
             // one counts.
             Some(Breakpoint::Answer(_, [_, returned])) => next > returned,
-            Some(_) => self.state_at_breakpoint.is_some(),
+            Some(_) => self.standstill.is_some(),
         }
     }
 
@@ -44,8 +44,7 @@ impl World<'_> {
 
     /// Copies the replicas' states if this is the first log line that matches the breakpoint.
     pub(super) fn before_log(&mut self, place: usize, line: &str) {
-        if let (Some(Breakpoint::Log(node, text)), None) =
-            (&self.breakpoint, &self.state_at_breakpoint)
+        if let (Some(Breakpoint::Log(node, text)), None) = (&self.breakpoint, &self.standstill)
             && node.as_ref().is_none_or(|name| *name == self.names[place])
             && line.contains(text)
         {
@@ -64,7 +63,7 @@ impl World<'_> {
                 disk: self.cores.disk(place),
             }
         };
-        self.state_at_breakpoint = Some(Standstill {
+        self.standstill = Some(Standstill {
             time,
             node: place.map(|place| self.names[place].clone()),
             replicas: (0..self.nodes.len()).map(replica).collect(),

@@ -85,7 +85,7 @@ impl World<'_> {
             // Triggers may leave hundreds of operators asking again and again, which is no loop of
             // the protocol.
             let events = self.costs.events.saturating_sub(self.operator_events);
-            let mut most = self.settings.events?;
+            let mut most = self.sim_keys.events?;
             if self.conductor.has_lowered_load() {
                 most = most.saturating_mul(PROLONGED_FACTOR);
             }

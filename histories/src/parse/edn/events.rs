@@ -102,9 +102,9 @@ impl EdnVocabulary {
     /// Collects the user's own names for standard keys, such as `:client` for `:process`. Fails
     /// with the part that the user named if EDN events have no key for it.
     pub(crate) fn new(ledger: &Ledger) -> Result<Self, Part> {
-        let user_mapping = &ledger.user_reading;
+        let user_reading = &ledger.user_reading;
         let mut renamed_keys = Vec::new();
-        for entry in user_mapping.entries() {
+        for entry in user_reading.entries() {
             if let Entry::Fields(part, names, _) = entry
                 && let Some(standard_name) = standard_key_for(*part)?
             {
@@ -117,7 +117,7 @@ impl EdnVocabulary {
         }
         Ok(EdnVocabulary {
             renamed_keys,
-            outcomes: user_mapping.clone(),
+            outcomes: user_reading.clone(),
             strings: Strings::default(),
         })
     }

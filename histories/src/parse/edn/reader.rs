@@ -17,12 +17,12 @@ use crate::parse::jsonl;
 use crate::reading::options::{Keyed, ReadOptions};
 use crate::reading::outcomes::{refuse, word_of};
 
-/// Parses a history in EDN, which has one map for each event, and hands the events to `raw`. O(n)
-/// in its length.
+/// Parses a history in EDN, which has one map for each event, and hands the events to
+/// `interpreter`. O(n) in its length.
 pub(crate) fn read(
     text: &mut Window<'_>,
     options: &ReadOptions,
-    raw: &mut Interpreter<'_>,
+    interpreter: &mut Interpreter<'_>,
 ) -> Result<(), ReadError> {
     if text.text().trim_start().is_empty() {
         return Err(ReadError::of_file(ReadProblem::Empty));
@@ -30,16 +30,16 @@ pub(crate) fn read(
 
     // Our own EDN has a header in a comment, and needs no inference.
     if let Some((header, order)) = native_header(text.text())? {
-        raw.header = header;
-        raw.order = order;
+        interpreter.header = header;
+        interpreter.order = order;
         if options.keyed != Keyed::Yes {
-            raw.shape = RecordShape::Unambiguous;
+            interpreter.shape = RecordShape::Unambiguous;
         }
     }
 
-    let mut maps = Maps::new(text, raw)?;
-    maps.read_all(raw)?;
-    raw.normalize_times()?;
+    let mut maps = Maps::new(text, interpreter)?;
+    maps.read_all(interpreter)?;
+    interpreter.normalize_times()?;
 
     // A key that the user named and no event has is probably misspelled, so report it.
     match maps.keys.missing() {
@@ -95,13 +95,13 @@ struct Maps<'a, 'w> {
 
 impl<'a, 'w> Maps<'a, 'w> {
     /// Starts at the beginning of `text`. Fails if the user has named a part that EDN events lack.
-    fn new(text: &'a mut Window<'w>, raw: &Interpreter<'_>) -> Result<Self, ReadError> {
-        let keys = EdnVocabulary::new(&raw.ledger).map_err(|part| {
+    fn new(text: &'a mut Window<'w>, interpreter: &Interpreter<'_>) -> Result<Self, ReadError> {
+        let keys = EdnVocabulary::new(&interpreter.ledger).map_err(|part| {
             let why = format!("events of EDN have no field for the part {:?}", part.name());
             ReadError::of_file(ReadProblem::CannotObey(why.into()))
         })?;
-        let is_native_format = raw.shape == RecordShape::Unambiguous;
-        let scanners = relay::scanners(raw.threads(), || EdnScanner {
+        let is_native_format = interpreter.shape == RecordShape::Unambiguous;
+        let scanners = relay::scanners(interpreter.threads(), || EdnScanner {
             keys: keys.fresh(),
             is_native_format,
             events: Vec::new(),
@@ -116,18 +116,18 @@ impl<'a, 'w> Maps<'a, 'w> {
     }
 
     /// Reads all the maps, which may stand bare, or in a vector or a list that may have a tag.
-    fn read_all(&mut self, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
+    fn read_all(&mut self, interpreter: &mut Interpreter<'_>) -> Result<(), ReadError> {
         while let Some(byte) = self.next()? {
             match byte {
                 b'#' => {
                     let was_container_tag = self.parse(|syntax, _| skip_container_tag(syntax))?;
                     if !was_container_tag {
-                        self.event(raw)?;
+                        self.event(interpreter)?;
                     }
                 }
-                b'[' => self.container(b']', "a vector", raw)?,
-                b'(' => self.container(b')', "a list", raw)?,
-                _ => self.event(raw)?,
+                b'[' => self.container(b']', "a vector", interpreter)?,
+                b'(' => self.container(b')', "a list", interpreter)?,
+                _ => self.event(interpreter)?,
             }
         }
         Ok(())
@@ -158,7 +158,7 @@ impl<'a, 'w> Maps<'a, 'w> {
         &mut self,
         close: u8,
         what: &'static str,
-        raw: &mut Interpreter<'_>,
+        interpreter: &mut Interpreter<'_>,
     ) -> Result<(), ReadError> {
         let place = self.text.place(self.at);
         self.at += 1;
@@ -172,15 +172,15 @@ impl<'a, 'w> Maps<'a, 'w> {
                     self.at += 1;
                     return Ok(());
                 }
-                Some(_) => self.event(raw)?,
+                Some(_) => self.event(interpreter)?,
             }
         }
     }
 
     /// Reads the event at `at`. In a long file, also reads the following ones, in parallel chunks.
-    fn event(&mut self, raw: &mut Interpreter<'_>) -> Result<(), ReadError> {
+    fn event(&mut self, interpreter: &mut Interpreter<'_>) -> Result<(), ReadError> {
         let start = self.at;
-        let size = raw.block_bytes();
+        let size = interpreter.block_bytes();
         // Scanners do not report which of the keys that the user named they have met.
         if self.text.has_parts(start, size) && self.keys.missing().is_none() {
             self.scanners.iter_mut().for_each(EdnScanner::clear);
@@ -191,11 +191,11 @@ impl<'a, 'w> Maps<'a, 'w> {
                 RecordStart::FirstKey,
                 &mut self.scanners,
                 |scanner| {
-                    raw.note_keyed_value_hint(scanner.pairs);
+                    interpreter.note_keyed_value_hint(scanner.pairs);
                     let taken = scanner
                         .events
                         .iter_mut()
-                        .try_for_each(|slot| raw.take_event(slot, None));
+                        .try_for_each(|slot| interpreter.take_event(slot, None));
                     scanner.clear();
                     taken
                 },
@@ -205,17 +205,17 @@ impl<'a, 'w> Maps<'a, 'w> {
             }
         }
 
-        self.read_single_event(start, raw)
+        self.read_single_event(start, interpreter)
     }
 
     /// Reads the one event at `start` on the calling thread.
     fn read_single_event(
         &mut self,
         start: usize,
-        raw: &mut Interpreter<'_>,
+        interpreter: &mut Interpreter<'_>,
     ) -> Result<(), ReadError> {
         let mut placed = None;
-        let is_native_format = raw.shape == RecordShape::Unambiguous;
+        let is_native_format = interpreter.shape == RecordShape::Unambiguous;
         let read = parse_event_map(
             self.text,
             start,
@@ -228,8 +228,8 @@ impl<'a, 'w> Maps<'a, 'w> {
             ReadError { place, problem }
         })?;
         self.at = end;
-        raw.note_keyed_value_hint(pairs);
-        raw.take_event(&mut placed, None)
+        interpreter.note_keyed_value_hint(pairs);
+        interpreter.take_event(&mut placed, None)
     }
 }
 

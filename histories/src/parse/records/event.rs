@@ -138,8 +138,10 @@ impl RecordCollector<'_, '_> {
         let is_called = record.value(Part::F).is_some() || has_ended;
         match &record.f {
             _ if is_linked => false,
-            Some(f) if names_fault(f.name()) => self.raw.model() != Some(Model::Own) || !is_called,
-            Some(f) if self.raw.ledger.user_reading.skips(f.name()) => true,
+            Some(f) if names_fault(f.name()) => {
+                self.interpreter.model() != Some(Model::Own) || !is_called
+            }
+            Some(f) if self.interpreter.ledger.user_reading.skips(f.name()) => true,
             Some(f) if is_known(None, f) || matches!(f.name(), "invoke" | "ok" | "fail") => false,
             _ => !is_called,
         }
@@ -180,7 +182,7 @@ impl RecordCollector<'_, '_> {
             columns,
             is_indexed: false,
         };
-        let interpreter = &mut self.raw;
+        let interpreter = &mut self.interpreter;
         match call_number {
             Some(number) => interpreter.linked_event(number, located_event, guessed_outcome),
             None => interpreter.event(located_event, guessed_outcome),
@@ -215,7 +217,7 @@ impl RecordCollector<'_, '_> {
     ) -> Result<Process, ReadError> {
         match record.process() {
             Some(process) => Ok(process),
-            None if call_number.is_some() => Ok(self.raw.nameless_client()),
+            None if call_number.is_some() => Ok(self.interpreter.nameless_client()),
             None if is_transaction => Ok(unnamed_process()),
             None => Err(record.error(Part::Process, ReadProblem::MissingPart("process"))),
         }
@@ -272,7 +274,7 @@ impl RecordCollector<'_, '_> {
             return Err(invalid_type_error(record));
         };
 
-        let ledger = &mut self.raw.ledger;
+        let ledger = &mut self.interpreter.ledger;
         let guess = match meaning {
             EventWord::Call => return Ok((Kind::Invoke, None)),
             EventWord::Explicit(kind) => return Ok((kind, None)),
@@ -289,7 +291,7 @@ impl RecordCollector<'_, '_> {
 
     /// What an event's type means in this file. `None` if it is unknown.
     fn meaning_of_type(&self, value: &Value) -> Option<EventWord> {
-        let ledger = &self.raw.ledger;
+        let ledger = &self.interpreter.ledger;
         match EventWord::of(value) {
             // `fail` is certain only where calls are named `invoke`, as in Jepsen.
             Some(EventWord::Explicit(Kind::Fail)) if !self.uses_jepsen_types => {
@@ -317,7 +319,9 @@ impl RecordCollector<'_, '_> {
             }
             (None, Some(Value::Bool(swapped))) => end.swapped = Some(swapped),
             // The meaning of a missing answer is inferred later, from the whole file.
-            (None, None) => end.swapped = (self.raw.model() == Some(Model::Own)).then_some(true),
+            (None, None) => {
+                end.swapped = (self.interpreter.model() == Some(Model::Own)).then_some(true)
+            }
             (flag, answer) => end.result = flag.or(answer),
         }
     }
@@ -335,13 +339,13 @@ impl RecordCollector<'_, '_> {
             .as_ref()
             .is_some_and(|value| *value != Value::Null);
         // A completion that only names its call has the key of that call.
-        let is_bare = self.call_links.is_some() && self.raw.model() != Some(Model::Set);
+        let is_bare = self.call_links.is_some() && self.interpreter.model() != Some(Model::Set);
         let has_no_place = match &event.f {
             f if writes(f) => answer != Value::Bool(false),
             f if removes(f) => (event.key.is_some() || is_bare) && truth(&answer).is_none(),
             f => has_result(f),
         };
-        let is_aside = has_no_place && self.raw.model() != Some(Model::Own);
+        let is_aside = has_no_place && self.interpreter.model() != Some(Model::Own);
         let compares = event.f == Function::Cas && truth(&answer).is_none();
         if has_value || is_aside || compares || (self.uses_jepsen_types && !is_read(&event.f)) {
             event.result = Some(answer);

@@ -96,7 +96,7 @@ impl Objects<'_, '_, '_, '_> {
             }
 
             let line = self.text.place(self.at).line;
-            self.collector.raw.ledger.count_comment(line);
+            self.collector.interpreter.ledger.count_comment(line);
             let rest = &self.text.text()[self.at..];
             self.at += rest.find('\n').unwrap_or(rest.len());
         }
@@ -150,7 +150,7 @@ impl Objects<'_, '_, '_, '_> {
         // The end of a window must not be taken for the end of the file.
         self.text.check_not_cut_off(usize::MAX)?;
         let warning = Warning::TornLastLine { line };
-        self.collector.raw.warnings.push(warning);
+        self.collector.interpreter.warnings.push(warning);
         Ok(())
     }
 

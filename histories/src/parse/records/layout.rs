@@ -131,9 +131,9 @@ impl Layout {
         }
     }
 
-    pub(super) fn for_file(self, raw: &Interpreter<'_>) -> Self {
+    pub(super) fn for_file(self, interpreter: &Interpreter<'_>) -> Self {
         Layout {
-            keeps_names: raw.model() == Some(Model::Own),
+            keeps_names: interpreter.model() == Some(Model::Own),
             ..self
         }
     }

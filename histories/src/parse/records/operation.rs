@@ -31,14 +31,14 @@ impl RecordCollector<'_, '_> {
         record.split_argument_list(&f, &self.layout);
         let process = record
             .process()
-            .unwrap_or_else(|| self.raw.nameless_client());
+            .unwrap_or_else(|| self.interpreter.nameless_client());
         let mut pair = empty_call_and_completion(process, f, record.line, columns);
         if let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.time = Some(start_time);
             end.event.time = end_time;
             self.fill(record, &mut call.event, &mut end.event);
         }
-        self.raw.operation(&mut pair, Some(outcome))
+        self.interpreter.operation(&mut pair, Some(outcome))
     }
 
     /// The outcome that a record suggests. Without an end it is unknown, whatever the status says.
@@ -52,7 +52,7 @@ impl RecordCollector<'_, '_> {
         match end_time {
             Some(_) => self
                 .outcomes
-                .read(record, f, &self.layout, &mut self.raw.ledger),
+                .read(record, f, &self.layout, &mut self.interpreter.ledger),
             None if self.outcomes.is_native_format => (Meaning::Unknown, Why::Stated),
             None => (Meaning::Unknown, Why::NoEnd),
         }
@@ -94,7 +94,7 @@ impl RecordCollector<'_, '_> {
         let keeps_token = took_effect && matches!(end.value, Some(Value::Int(2..)));
         if *f == Function::Acquire && !keeps_token {
             end.value = Some(Value::Bool(took_effect));
-        } else if (writes(f) || removes(f)) && self.raw.model() != Some(Model::Own) {
+        } else if (writes(f) || removes(f)) && self.interpreter.model() != Some(Model::Own) {
             end.swapped = Some(took_effect);
         }
     }

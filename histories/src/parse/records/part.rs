@@ -101,7 +101,7 @@ impl<P: Parser> RecordScanner<P> {
     /// Empties the scanner, and copies what the collector has learnt about the file so far.
     fn reset(&mut self, collector: &RecordCollector<'_, '_>) {
         self.layout = collector.layout.copy();
-        self.shape = collector.raw.shape;
+        self.shape = collector.interpreter.shape;
         self.reader.follow(collector);
 
         // A part that was scanned and never taken has left its records behind.
@@ -166,10 +166,10 @@ fn parse_times(
 impl RecordCollector<'_, '_> {
     /// A scanner for each thread.
     pub(super) fn create_workers<P>(&self, mut parser: impl FnMut() -> P) -> Vec<RecordScanner<P>> {
-        relay::scanners(self.raw.threads(), || RecordScanner {
+        relay::scanners(self.interpreter.threads(), || RecordScanner {
             parser: parser(),
             layout: self.layout.copy(),
-            shape: self.raw.shape,
+            shape: self.interpreter.shape,
             reader: FastReader::default(),
             took_fast_path: Vec::new(),
             records: Vec::new(),
@@ -191,8 +191,8 @@ impl RecordCollector<'_, '_> {
     ) -> Result<usize, ReadError> {
         // Halve the chunks of a table, because its many short rows would outgrow the cache.
         let chunk_bytes = match starts {
-            RecordStart::Line => self.raw.block_bytes().div_ceil(2),
-            RecordStart::FirstKey => self.raw.block_bytes(),
+            RecordStart::Line => self.interpreter.block_bytes().div_ceil(2),
+            RecordStart::FirstKey => self.interpreter.block_bytes(),
         };
         let has_stable_layout =
             self.first_operation_place.is_some() && self.layout.fields.len() <= FIELDS_MAX;

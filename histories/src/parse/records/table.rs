@@ -47,7 +47,7 @@ pub(super) fn read(
         return Err(no_heading_error(text));
     };
     collector.outcomes.is_native_format = heading.is_native_format;
-    collector.raw.actuals.are_empty_cells = !heading.is_native_format;
+    collector.interpreter.actuals.are_empty_cells = !heading.is_native_format;
     let fields = heading.fields(&mut collector.layout);
     require_columns(&heading)?;
     count_comments_above(&heading, text, collector);
@@ -83,8 +83,8 @@ fn read_rows(
         }
 
         if let Some(comment_end) = parser.heading.comment_end(input.text(), offset) {
-            let import_log = &mut collector.raw.ledger;
-            import_log.count_comment(input.place(offset).line);
+            let ledger = &mut collector.interpreter.ledger;
+            ledger.count_comment(input.place(offset).line);
             offset = comment_end;
             continue;
         }
@@ -100,7 +100,10 @@ fn read_rows(
         let is_torn_last_row = !row.has_newline && row.cells < parser.fields.len();
         if is_torn_last_row {
             let line = input.place(offset).line;
-            collector.raw.warnings.push(Warning::TornLastLine { line });
+            collector
+                .interpreter
+                .warnings
+                .push(Warning::TornLastLine { line });
             return Ok(());
         }
 
@@ -142,7 +145,7 @@ fn count_comments_above(heading: &Heading, text: &str, collector: &mut RecordCol
         .map_or("", |(above, _)| above);
     for (line, title) in (1..).zip(above.lines()) {
         if title.starts_with('#') {
-            collector.raw.ledger.count_comment(line);
+            collector.interpreter.ledger.count_comment(line);
         }
     }
 }

@@ -115,12 +115,14 @@ fn is_same(one: &str, other: &str) -> bool {
 impl FastReader {
     /// Copies the collector's current knowledge of fields and outcomes.
     pub(super) fn follow(&mut self, collector: &RecordCollector<'_, '_>) {
-        self.are_events = collector.raw.shape != RecordShape::Operations;
+        self.are_events = collector.interpreter.shape != RecordShape::Operations;
         self.is_native_format = collector.outcomes.is_native_format;
         self.skips_null_actual =
-            !collector.layout.spells_null || collector.raw.actuals.has_null_as_default;
+            !collector.layout.spells_null || collector.interpreter.actuals.has_null_as_default;
         self.success = collector.outcomes.success();
-        self.trusts_silence = collector.outcomes.trusts_silence(&collector.raw.ledger);
+        self.trusts_silence = collector
+            .outcomes
+            .trusts_silence(&collector.interpreter.ledger);
         let uses = collector
             .layout
             .fields
@@ -572,7 +574,7 @@ impl RecordCollector<'_, '_> {
             record.move_error_and_extras_to(event);
         }
         let suggested = usual.is_return.then_some((Meaning::Completed, Why::Stated));
-        self.raw.take_event(&mut slot, suggested)
+        self.interpreter.take_event(&mut slot, suggested)
     }
 
     /// Splits a record of a whole operation into a call and a completion, and adds both to the
@@ -616,7 +618,7 @@ impl RecordCollector<'_, '_> {
         }
 
         // Pass the pair and its reported success to the interpreter, which decides the outcome.
-        self.raw
+        self.interpreter
             .operation(&mut pair, Some((Meaning::Completed, Why::Stated)))
     }
 }

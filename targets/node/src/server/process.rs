@@ -56,10 +56,10 @@ pub async fn serve_service<S: Service>(
 ) -> Result<(), NodeError> {
     let stop = shutdown_or_signal(shutdown)?;
     warn_of(options.bug)?;
-    let front = HttpServer::open(options, Box::new(service))?;
-    let http = front.address();
+    let http_server = HttpServer::open(options, Box::new(service))?;
+    let http = http_server.address();
     announce(options.id, Addresses { peer, http })?;
-    front.run(stop).await;
+    http_server.run(stop).await;
     Ok(())
 }
 

@@ -73,16 +73,16 @@ impl RaceSearch {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.runs >= state.next_sample_at {
             let is_first_sample = state.next_sample_at == 0;
-            if let Some(failed_run) = state.sample_instructions(&search_plan, execute)? {
-                return Ok(failed_run);
+            if let Some(red_run) = state.sample_instructions(&search_plan, execute)? {
+                return Ok(red_run);
             }
 
             // The race may have moved only a little, so begin near its old address.
             if is_first_sample
-                && let Some(failed_run) =
+                && let Some(red_run) =
                     self.try_near(&old_breakpoints, &search_plan, &state, execute)?
             {
-                return Ok(failed_run);
+                return Ok(red_run);
             }
         }
 

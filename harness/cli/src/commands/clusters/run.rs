@@ -99,8 +99,8 @@ pub(crate) fn sweep(
     let folder_to_keep = scenario_path.and_then(run_folder_containing);
 
     // Run the saved regression tests first, because they have found bugs before.
-    if let Some(failed_run) = first_failed_regression(arguments, first_plan, scenario_path)? {
-        count_and_show(failed_run, &mut batch, output);
+    if let Some(red_run) = first_failed_regression(arguments, first_plan, scenario_path)? {
+        count_and_show(red_run, &mut batch, output);
         if !arguments.keep_going {
             let error = None;
             let next_command = None;

@@ -33,7 +33,7 @@ enum CommitVerdict {
 
 struct Bisection<'a> {
     arguments: &'a BisectArguments,
-    red: &'a RedRun,
+    red_run: &'a RedRun,
     plan: RunSpec,
     rate: Rate,
     tree: WorkTree,
@@ -60,7 +60,7 @@ pub(crate) fn run(arguments: &BisectArguments) -> Result<RunOutcome, Failure> {
         plan,
         rate,
         tree: WorkTree::new(&arguments.range).map_err(Failure::usage)?,
-        red: &red_run,
+        red_run: &red_run,
         arguments,
     };
 
@@ -86,7 +86,7 @@ fn print_suspects(
             "UNDECIDED  some commits were skipped, so the first bad commit is one of",
         ),
     };
-    let red_run = bisection.red;
+    let red_run = bisection.red_run;
     let next = NextStep::on("keep", red_run.folder.path());
     let mut text = format!("{headline}\n");
     for commit in suspects {
@@ -185,12 +185,14 @@ impl Bisection<'_> {
         let scratch = tempfile::tempdir()?;
         let repetition = Repetition {
             out: scratch.path(),
-            ..self.red.repetition(&self.plan, &self.arguments.repeating)
+            ..self
+                .red_run
+                .repetition(&self.plan, &self.arguments.repeating)
         };
         Ok(match repetition.until(Goal::Absence(self.rate)) {
             Ok(repeated) => {
                 let counts = format!("{} in {}", repeated.rate.hits, repeated.rate.runs);
-                match repeated.failed_run {
+                match repeated.red_run {
                     Some(_) => (CommitVerdict::Bad, counts),
                     None if repeated.has_fallen_from(self.rate) => (CommitVerdict::Good, counts),
                     None => (

@@ -70,10 +70,10 @@ struct ConfirmVerdict {
 }
 
 impl<'a> ConfirmJson<'a> {
-    fn new(result: Confirmation, red: &'a RedRun, rate: Rate, repeated: &RerunResults) -> Self {
+    fn new(result: Confirmation, red_run: &'a RedRun, rate: Rate, repeated: &RerunResults) -> Self {
         ConfirmJson {
             result,
-            cause: &red.signature,
+            cause: &red_run.signature,
             rate,
             interval: rate.interval(),
             passes_needed: rate.passes_needed(),
@@ -87,7 +87,7 @@ impl<'a> ConfirmJson<'a> {
                 .map(|line| line.trim().to_owned())
                 .collect(),
             path: repeated
-                .failed_run
+                .red_run
                 .as_ref()
                 .map(|run| run.folder().display().to_string()),
         }
@@ -113,11 +113,11 @@ impl<'a> ConfirmJson<'a> {
 }
 
 pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
-    let red = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
+    let red_run = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
     if arguments.fixed {
-        test_fix(red, arguments)
+        test_fix(red_run, arguments)
     } else {
-        measure(red, arguments)
+        measure(red_run, arguments)
     }
 }
 
@@ -127,7 +127,7 @@ fn measure(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutco
     let repetition = Repetition {
         earlier: Some(red_run.folder.clone()),
         duration: arguments.duration.or(Some(USUAL_DURATION)),
-        ..failed_run.repetition(&plan, &arguments.repeating)
+        ..red_run.repetition(&plan, &arguments.repeating)
     };
     let stored_rate = red_run.measured(&plan).rate;
     if !stored_rate.is_known() {
@@ -195,7 +195,7 @@ fn not_reproduced(red_run: &RedRun, plan: &RunSpec, reruns: &RerunResults) -> Co
 
     // Another finding that does come back is a better start, and may hide this one.
     let next = reruns
-        .failed_run
+        .red_run
         .as_ref()
         .and_then(|other| NextStep::after_red_run(plan, other.folder()))
         .unwrap_or_else(|| NextStep::new(format!("confirm {path_and_options} --for 1h")));
@@ -218,7 +218,7 @@ fn remarks_on_reruns(reruns: &RerunResults) -> String {
         let runs = counted(reruns.others, "run");
         remarks += &format!("  {runs} had another finding, such as {first}\n");
     }
-    if let Some(other) = &reruns.failed_run {
+    if let Some(other) = &reruns.red_run {
         remarks += &format!("  one of them is kept in {}\n", other.folder().display());
     }
     remarks
@@ -264,13 +264,13 @@ fn test_fix(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutc
             first: 0,
             early_end: None,
             duration: arguments.duration.map(|limit| stopwatch.left_of(limit)),
-            ..failed_run.repetition(&larger, &arguments.repeating)
+            ..red_run.repetition(&larger, &arguments.repeating)
         };
         let passes = old_rate.passes_needed().unwrap_or_default();
         let (more, needed) = repetition.beside_shrunk_plan(passes)?;
 
         let runs = counted(more.rate.runs, "run");
-        if more.failed_run.is_some() {
+        if more.red_run.is_some() {
             remarks.push("the run that failed has the plan from before shrinking".to_owned());
         } else if more.rate.runs >= needed && !more.has_open_run {
             remarks.push(format!("the plan from before shrinking passed {runs} too"));
@@ -282,10 +282,10 @@ fn test_fix(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutc
             remarks.extend(more.remarks().lines().map(|line| line.trim().to_owned()));
         }
         reruns.made += more.made;
-        if more.failed_run.is_some() {
+        if more.red_run.is_some() {
             reruns.rate = reruns.rate.and(more.rate);
             reruns.others += more.others;
-            reruns.failed_run = more.failed_run;
+            reruns.red_run = more.red_run;
         }
     }
     if let Some(missing) = reruns.missing_occurrence()
@@ -347,15 +347,15 @@ fn rerun_until_decided(
         first: 0,
         needs,
         duration: arguments.duration,
-        ..failed_run.repetition(plan, &arguments.repeating)
+        ..red_run.repetition(plan, &arguments.repeating)
     };
     repetition.until(Goal::Fix(old_rate))
 }
 
 /// Says what went wrong in the rerun that failed, or else in the original run.
 fn describe_latest_finding(red_run: &RedRun, reruns: &RerunResults) -> String {
-    let failed_rerun = reruns.failed_run.as_ref();
-    match failed_rerun.and_then(|run| run.report().cause()) {
+    let red_rerun = reruns.red_run.as_ref();
+    match red_rerun.and_then(|run| run.report().cause()) {
         Some((_, description)) => description,
         None => red_run.what.clone(),
     }
@@ -365,7 +365,7 @@ fn describe_latest_finding(red_run: &RedRun, reruns: &RerunResults) -> String {
 /// Returns the verdict with a message for the user, and the command that they should run next.
 /// `has_doubt` says that the passes may not have been able to show the bug.
 fn judge_fix(
-    original_failure: &RedRun,
+    red_run: &RedRun,
     old_failure_rate: Rate,
     reruns: &RerunResults,
     has_doubt: bool,
@@ -379,8 +379,8 @@ fn judge_fix(
     let comparison = format!("{old_tally} failed before; {new_tally} failed now");
 
     // If a rerun failed, its error signature tells whether that is the same bug or a new one.
-    if let Some(new_failure) = &reruns.failed_run {
-        let old_signature = &original_failure.signature;
+    if let Some(new_failure) = &reruns.red_run {
+        let old_signature = &red_run.signature;
         let is_same_bug = new_failure.report().signature().as_ref() == Some(old_signature);
         return if is_same_bug {
             ConfirmVerdict::not_fixed(new_failure, &comparison, retry_command)
@@ -478,9 +478,9 @@ impl ConfirmVerdict {
 
 /// The command that follows a proven fix. It is `keep` unless the plan is kept already, and then
 /// `run` if there is a `scenario.toml`.
-fn after_the_fix(red: &RedRun) -> Option<NextStep> {
-    if !regressions::path_of(&red.plan).exists() {
-        return Some(NextStep::on("keep", red.folder.path()));
+fn after_the_fix(red_run: &RedRun) -> Option<NextStep> {
+    if !regressions::path_of(&red_run.plan).exists() {
+        return Some(NextStep::on("keep", red_run.folder.path()));
     }
     scenario_file::or_usual(None).map(|_| NextStep::new("run".to_owned()))
 }

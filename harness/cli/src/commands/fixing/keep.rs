@@ -104,12 +104,12 @@ fn describe_regression(path: &str, runs: u64, rate: Rate) -> String {
 
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,
 /// because the rate would not hold for another.
-fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
-    if red.measured(&red.plan).rate.hits > 0 {
-        return Ok(red);
+fn smallest(red_run: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
+    if red_run.measured(&red_run.plan).rate.hits > 0 {
+        return Ok(red_run);
     }
     let shrink = || {
-        let path = red.folder.path();
+        let path = red_run.folder.path();
         console::progress(&format!("shrinking {}", path.display()));
         let shrinking = ShrinkOptions::of(path, &arguments.out, &arguments.limits);
         let shrunk = shrink::shrink(&shrinking);
@@ -122,13 +122,13 @@ fn smallest(red: RedRun, arguments: &KeepArguments) -> Result<RedRun, Failure> {
             }
         }
     };
-    let is_quick = red.plan.lab_kind().row().repeatable;
-    let mut shrunk = red.folder.shrunk();
+    let is_quick = red_run.plan.lab_kind().row().repeatable;
+    let mut shrunk = red_run.folder.shrunk();
     if shrunk.is_none() && is_quick {
         shrunk = shrink();
     }
     match shrunk {
         Some(shrunk) => RedRun::open(&shrunk, &arguments.limits),
-        None => Ok(red),
+        None => Ok(red_run),
     }
 }

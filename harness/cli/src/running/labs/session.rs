@@ -144,7 +144,7 @@ fn fail_unless_violation_stands(
         // A full disk or a lack of descriptors does not discard a violation that was already
         // recorded.
         LabError::Write { .. } | LabError::Shortage(_) if run_end.stopped_early.is_some() => {
-            run_end.untested_reasons.push(error.to_string());
+            run_end.why_broken.push(error.to_string());
             Ok(())
         }
         // The history of a failed client program may accuse a correct system, so later commands

@@ -45,38 +45,38 @@ const PATIENCE_MAX: u64 = 100;
 
 /// Minimises a failed test run of real programs: runs ever smaller versions of the test, and
 /// returns the smallest one that still fails in the same way.
-pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shrunk, Failure> {
+pub(super) fn run(options: &ShrinkOptions, red_run: &RunFolder) -> Result<Shrunk, Failure> {
     let budget = options.start_budget(DEFAULT_TIME_LIMIT);
-    let original = DecidedRun::load(failed_run.clone(), &options.limits)?;
+    let original = DecidedRun::load(red_run.clone(), &options.limits)?;
     let symptom = Symptom::of(&original)?;
     let size_before = size_of(&original);
     let is_deterministic = replays_exactly(&original);
 
     // Each try is slow, so resume from an earlier attempt at shrinking if there is one.
-    let start = load_earlier_best(failed_run, &symptom, options).unwrap_or(original);
-    let mut search = Tries::new(options, failed_run, symptom, start, budget)?;
+    let start = load_earlier_best(red_run, &symptom, options).unwrap_or(original);
+    let mut tries = Tries::new(options, red_run, symptom, start, budget)?;
 
     // Only shrinking in virtual time may add a note on how often the failure shows.
     let mut failure_rate_note = String::new();
     if is_deterministic {
-        failure_rate_note = shrink_in_virtual_time(&mut search)?;
+        failure_rate_note = shrink_in_virtual_time(&mut tries)?;
     } else {
-        shrink_in_real_time(&mut search)?;
+        shrink_in_real_time(&mut tries)?;
     }
-    let mut summary = summarize(&search, &size_before);
+    let mut summary = summarize(&tries, &size_before);
     summary.text += &failure_rate_note;
 
     // If nothing smaller was found, there is no new run to save.
-    if !search.has_shrunk {
-        return Ok(result_with_timeline(summary, &search.best));
+    if !tries.has_shrunk {
+        return Ok(result_with_timeline(summary, &tries.best));
     }
 
     // Only a deterministic run can be confirmed by repeating it.
     let was_interrupted = interrupts::count() > 0;
     if is_deterministic && !was_interrupted {
-        confirm_and_save_best(&search, options, summary)
+        confirm_and_save_best(&tries, options, summary)
     } else {
-        save_best(&mut search, options, summary)
+        save_best(&mut tries, options, summary)
     }
 }
 

@@ -48,14 +48,14 @@ const DEFAULT_TIME_LIMIT: Duration = Duration::from_secs(120);
 
 /// Minimises a failed simulation: removes faults and operations from its plan for as long as it
 /// fails in the same way, and records the smallest plan as a new run.
-pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shrunk, Failure> {
-    let mut original = DecidedRun::load(failed_run.clone(), &options.limits)?;
+pub(super) fn run(options: &ShrinkOptions, red_run: &RunFolder) -> Result<Shrunk, Failure> {
+    let mut original = DecidedRun::load(red_run.clone(), &options.limits)?;
     original.recall_all()?;
     let report = original.report();
     let events = report.recording.events.as_slice();
 
     // List the faults that triggers injected, so that each can be counted and removed.
-    let with_listed_faults = with_strikes(original.plan(), failed_run.strikes().as_ref());
+    let with_listed_faults = with_strikes(original.plan(), red_run.strikes().as_ref());
     let size_before = Size::of(&with_listed_faults.scripted(events));
 
     let mut trials = SimulatedTrials::new(options, Symptom::of(&original)?, &size_before);
@@ -64,7 +64,7 @@ pub(super) fn run(options: &ShrinkOptions, failed_run: &RunFolder) -> Result<Shr
     let shrunk = RunSpec::try_from(trials.minimize(start, &likely_subsets))?;
 
     let summary = trials.summarize(&size_before, &shrunk, Caller::of(original.plan()));
-    conclude(options, failed_run, &shrunk, summary)
+    conclude(options, red_run, &shrunk, summary)
 }
 
 /// Simulates smaller plans, within an allowance, to see whether they show the finding.

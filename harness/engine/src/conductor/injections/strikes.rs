@@ -17,7 +17,7 @@ use crate::finding::Restarts;
 use crate::labs::Capability;
 use crate::plan::RunSpec;
 use crate::recording::summary::{InjectionTrouble, Trouble};
-use crate::trigger::{ArmedTriggers, Calm, NodeEvent, Spacing, StrikeLog, TriggeredFault};
+use crate::trigger::{ArmedTriggers, Calm, ChosenStrike, NodeEvent, Spacing, StrikeLog};
 use crate::units::nanos::Nanos;
 
 /// The shortest duration. In a simulation a triggered fault comes at least this long after its
@@ -151,7 +151,7 @@ impl Injections {
     fn fire_triggers(&mut self, now: Nanos, node: usize, event: &NodeEvent) -> bool {
         self.note_strikes(now);
         let since_last_fault = now.since(self.strikes.busy_at);
-        let decisions = self
+        let chosen_strikes = self
             .strikes
             .triggers
             .decide(now, node, event, since_last_fault);
@@ -160,9 +160,9 @@ impl Injections {
             NodeEvent::Before { id, .. } => Some(HeldCall { node, id: *id }),
             _ => None,
         };
-        let has_fired = !decisions.is_empty();
-        for decision in decisions {
-            self.schedule_strike(decision, held_call, now);
+        let has_fired = !chosen_strikes.is_empty();
+        for chosen_strike in chosen_strikes {
+            self.schedule_strike(chosen_strike, held_call, now);
             let fault_id = self.strikes.last_id;
             self.strikes.events.insert(fault_id, (node, event.clone()));
         }
@@ -377,7 +377,7 @@ impl Injections {
             && !self.closing
         {
             let nodes = vec![Selector::Node(self.nodes[node].clone())];
-            let reset = TriggeredFault {
+            let reset = ChosenStrike {
                 kind: FaultKind::DropConnections,
                 fault: Fault::Reset { nodes },
                 start_delay: Duration::ZERO,
@@ -435,17 +435,17 @@ impl Injections {
 
     /// Queues the fault that a trigger has chosen as an injection, to begin after the trigger's
     /// delay.
-    fn schedule_strike(&mut self, decision: TriggeredFault, held: Option<HeldCall>, now: Nanos) {
-        let start = now + self.achievable_delay(decision.start_delay);
-        let trigger_state = Struck::from_decision(&decision, held);
+    fn schedule_strike(&mut self, chosen_strike: ChosenStrike, held: Option<HeldCall>, now: Nanos) {
+        let start = now + self.achievable_delay(chosen_strike.start_delay);
+        let trigger_state = Struck::from_chosen(&chosen_strike, held);
         let planned = PlannedInjection {
             id: self.strikes.next_id(),
             at: Duration::ZERO,
-            duration: decision.duration,
-            kind: decision.kind,
-            fault: decision.fault,
+            duration: chosen_strike.duration,
+            kind: chosen_strike.kind,
+            fault: chosen_strike.fault,
         };
-        let backlog = decision
+        let backlog = chosen_strike
             .backlog_goal
             .map(|goal| Growing::new(goal.backlog, goal.node));
 
@@ -494,15 +494,15 @@ impl Injections {
 
 impl Struck {
     /// The initial state of the fault that a trigger has chosen.
-    fn from_decision(decision: &TriggeredFault, held: Option<HeldCall>) -> Self {
+    fn from_chosen(chosen_strike: &ChosenStrike, held: Option<HeldCall>) -> Self {
         Struck {
-            ends_earlier_faults: decision.ends_earlier_faults,
-            is_of_added_trigger: decision.is_of_added_trigger,
-            max_down: decision.max_down,
-            max_removed: decision.max_removed,
-            stays_until_majority_recovers: decision.stays_until_majority_recovers,
-            spacing: decision.spacing,
-            node_to_reset: decision.node_to_reset,
+            ends_earlier_faults: chosen_strike.ends_earlier_faults,
+            is_of_added_trigger: chosen_strike.is_of_added_trigger,
+            max_down: chosen_strike.max_down,
+            max_removed: chosen_strike.max_removed,
+            stays_until_majority_recovers: chosen_strike.stays_until_majority_recovers,
+            spacing: chosen_strike.spacing,
+            node_to_reset: chosen_strike.node_to_reset,
             ends_early: false,
             held,
         }

@@ -115,7 +115,7 @@ impl Switch {
         let work = SwitchThread {
             cables,
             shared: Arc::clone(&shared),
-            rng: Chance::new(seed, "packets"),
+            chance: Chance::new(seed, "packets"),
             waiting: BinaryHeap::new(),
             frames_queued: 0,
             buffer: vec![0; FRAME_BYTES_MAX],
@@ -204,7 +204,7 @@ impl SwitchState {
 struct SwitchThread {
     cables: Vec<Cable>,
     shared: Arc<SwitchState>,
-    rng: Chance,
+    chance: Chance,
     waiting: BinaryHeap<Reverse<DelayedFrame>>,
     frames_queued: u64,
     buffer: Vec<u8>,
@@ -295,7 +295,7 @@ impl SwitchThread {
 
         // Decide at random what happens to the frame. Note the version of the link's settings,
         // because a change of them releases the frames that are waiting.
-        let fate = link.admit(now(), length, &mut self.rng);
+        let fate = link.admit(now(), length, &mut self.chance);
         let settings_version = link.settings_version;
         drop(links);
         let Some(arrival) = fate.arrival else {
@@ -305,7 +305,7 @@ impl SwitchThread {
 
         let mut frame = frame.to_vec();
         if fate.damaged {
-            frame::damage(&mut frame, &mut self.rng);
+            frame::damage(&mut frame, &mut self.chance);
         }
 
         // Queue the frame until its arrival time. Numbering keeps equal times in order.

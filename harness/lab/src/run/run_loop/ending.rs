@@ -121,18 +121,18 @@ impl RunLoop {
         let is_finished = run.result.is_ok() && self.conductor.summary().finished;
 
         // Stop the clients. Late answers are only worth waiting for if the test ran to its end.
-        let clients = self.clients;
+        let processes = self.processes;
         if is_finished {
-            until_interrupt(clients.await_late_answers(), &mut self.options).await;
+            until_interrupt(processes.await_late_answers(), &mut self.options).await;
         }
         // In a test of a queue, dequeues that were answered after their timeout count as completed.
-        let late_dequeues = clients.stop().await;
+        let late_dequeues = processes.stop().await;
         self.conductor.count_late_dequeues(late_dequeues);
         let mut summary = self.conductor.summary();
 
         // Cancel the background tasks, since they use the nodes that are about to stop.
         drop(self.fault_tasks);
-        drop(self.status_poller);
+        drop(self.observer);
 
         // Stop the cluster, after finding out why any nodes did not restart.
         if is_finished {
@@ -157,7 +157,7 @@ impl RunLoop {
         let mut writer = ResultWriter {
             folder: &self.folder,
             conductor: &mut self.conductor,
-            feature_flags: &self.feature_flags,
+            behaviours: &self.behaviours,
             ended_at: run.ended_at,
         };
         let write_results = [
@@ -192,7 +192,7 @@ impl RunLoop {
             .await
             .and_then(|()| self.check_resources());
 
-        self.blocked_syscalls = None;
+        self.held_calls = None;
         while let Ok(death) = self.death_receiver.try_recv() {
             self.record_death(death);
         }
@@ -242,7 +242,7 @@ impl PhasesOutcome {
 struct ResultWriter<'a> {
     folder: &'a Folder,
     conductor: &'a mut Conductor,
-    feature_flags: &'a Behaviours,
+    behaviours: &'a Behaviours,
     ended_at: Nanos,
 }
 
@@ -250,7 +250,7 @@ impl ResultWriter<'_> {
     /// Writes both the last findings and the conductor's logs, and returns the first error.
     fn write_findings_and_logs(&mut self, watch: &mut NodeWatch) -> Result<(), LabError> {
         // Stored runs of the virtual lab replay only with their own order of these steps.
-        if self.feature_flags.closes_assertions_first {
+        if self.behaviours.closes_assertions_first {
             let findings = watch.close(self.ended_at, self.conductor);
             let logs = record_conductor_logs(self.folder, self.conductor);
             findings.and(logs)
@@ -266,7 +266,7 @@ impl ResultWriter<'_> {
     fn write_final_checks(&mut self, shell: Option<Arc<Shell>>) -> Result<(), LabError> {
         let mut record = self.conductor.monitor().end_record(self.ended_at);
         record.unstarted = shell.and_then(|shell| shell.take_unstarted());
-        if self.feature_flags.has_whole_ending {
+        if self.behaviours.has_whole_ending {
             record_ending(self.folder, &record)?;
         }
         Ok(())

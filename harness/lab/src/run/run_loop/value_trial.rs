@@ -52,7 +52,7 @@ impl RunLoop {
     /// It is an error if the value is refused or changed. A hang, a crash or a logged violation is
     /// a finding instead: this then returns `Ok`, and the run ends as any run with a finding does.
     pub(super) async fn try_padding(&mut self) -> Result<(), LabError> {
-        let Some(mut trial) = self.value_size_probe.take() else {
+        let Some(mut trial) = self.value_trial.take() else {
             return Ok(());
         };
         let lab = Arc::clone(&self.lab);
@@ -75,7 +75,7 @@ impl RunLoop {
 
     /// Whether the run finds out why a padded write failed. Only older stored runs do not.
     fn diagnoses_failures(&self) -> bool {
-        self.feature_flags.records_everything
+        self.behaviours.records_everything
     }
 
     /// Fails if a value of `bytes` was changed or plainly refused, and reports a hang as a finding.
