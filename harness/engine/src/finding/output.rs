@@ -1,9 +1,12 @@
 //! Reads the nodes' logs: their last lines, their panics, and the reason why a node ended.
 
+mod go_crash;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::units::nanos::Nanos;
+pub use go_crash::GoCrash;
 
 /// How many lines of each stream are kept.
 const LINES_MAX: usize = 8;
@@ -44,6 +47,7 @@ pub(super) struct Tail {
     stderr: VecDeque<String>,
     /// The latest panic with the line after it. A stack trace pushes both out of the last lines.
     panic: Option<LoggedPanic>,
+    go_crash: GoCrash,
     /// When the node last logged each of the texts that can explain an exit.
     exit_texts: BTreeMap<String, Nanos>,
 }
@@ -61,6 +65,9 @@ impl Tail {
         let line = shortened(line.trim_end(), LINE_MAX);
         if line.is_empty() {
             return None;
+        }
+        if stream == Stream::Stderr {
+            self.go_crash.push(&line);
         }
         let lines = match stream {
             Stream::Stdout => &mut self.stdout,
@@ -108,10 +115,14 @@ impl Tail {
         }
     }
 
-    /// The last lines of standard output, then those of standard error. A panic from `since` or
-    /// later comes first if it is no longer among them.
+    /// The last lines of standard output, then those of standard error, or the beginning of a crash
+    /// of Go in their place. A panic from `since` or later comes first if it is not among them.
     pub(super) fn last_lines(&self, since: Nanos) -> Vec<String> {
-        let last = || self.stdout.iter().chain(&self.stderr);
+        let stderr = match self.go_crash.beginning() {
+            Some(beginning) => Vec::from_iter(beginning),
+            None => Vec::from_iter(&self.stderr),
+        };
+        let last = || self.stdout.iter().chain(stderr.iter().copied());
         let panic = self.panic.iter().filter(|panic| panic.time >= since);
         let panic = panic.flat_map(|panic| &panic.lines);
         let pushed_out = panic.filter(|line| !last().any(|kept| kept == *line));
@@ -150,7 +161,15 @@ pub(super) fn reason(lines: &[String]) -> Option<String> {
             || line.starts_with("Crash dump is being written to: ")
     };
     let fatal = lines.iter().rposition(|line| is_fatal(line));
-    let said = match fatal.map(|at| &lines[at..]) {
+    // Go's report of a signal goes on with the program counter. A failed assertion before it says
+    // more than the signal.
+    let signal = lines
+        .windows(2)
+        .rposition(|pair| go_crash::is_signal(&pair[0]) && pair[1].starts_with("PC="));
+    let assertion = signal
+        .and_then(|at| at.checked_sub(1))
+        .filter(|&at| is_panic(&lines[at]));
+    let said = match fatal.or(assertion).or(signal).map(|at| &lines[at..]) {
         Some([place, why, ..]) if place.ends_with(':') => format!("{place} {why}"),
         Some([why, ..]) => why.clone(),
         _ => {
@@ -236,6 +255,23 @@ mod tests {
         );
         assert_eq!(reason(&last_lines("  one\n  two")).unwrap(), "two");
         assert_eq!(reason(&last_lines("\n \n")), None);
+    }
+
+    #[test]
+    fn a_crash_of_go_is_quoted_from_its_beginning() {
+        let idle = "goroutine 7 [sleep]:\nmain.wait()\n\t/app/main.go:9 +0x1d\n\n".repeat(300);
+        let panic = last_lines(&format!(
+            "listening\npanic: no leader\n\ngoroutine 1 [running]:\nmain.vote()\n{idle}"
+        ));
+        assert_eq!(
+            panic[..3],
+            ["panic: no leader", "goroutine 1 [running]:", "main.vote()"]
+        );
+
+        let abort = format!("SIGABRT: abort\nPC=0x7f m=3\n{idle}gs     0x0\n");
+        assert_eq!(reason(&last_lines(&abort)).unwrap(), "SIGABRT: abort");
+        let asserted = last_lines(&format!("log.c:3: Assertion failed\n{abort}"));
+        assert_eq!(reason(&asserted).unwrap(), "log.c:3: Assertion failed");
     }
 
     #[test]

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use testimony_engine::NodeName;
-use testimony_engine::finding::{in_sentences, printable};
+use testimony_engine::finding::{GoCrash, in_sentences, printable};
 use tokio::sync::mpsc;
 
 use crate::os::process::{Child, Exit};
@@ -14,10 +14,8 @@ use crate::os::process::{Child, Exit};
 /// How many bytes from the end of a dead node's standard error are reported.
 const TAIL_BYTES: u64 = 2_000;
 const LINES_MAX: usize = 6;
-/// How far from the end of the output the beginning of a crash is looked for, and how many of its
-/// lines are reported.
+/// How far from the end of the output the beginning of a crash is looked for.
 const DUMP_BYTES_MAX: u64 = 1 << 20;
-const CRASH_LINES: usize = 8;
 
 /// A node ended although the lab did not ask it to.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -115,36 +113,18 @@ pub(crate) fn last_lines(path: &Path, from: u64) -> Vec<String> {
 /// The end of a program's output. If that is Go's dump of all goroutines, whose end has only idle
 /// ones, it is the beginning of the crash instead.
 pub(crate) fn tail(path: &Path) -> io::Result<String> {
-    match beginning_of_go_crash(&tail_within(path, 0, DUMP_BYTES_MAX)?) {
-        Some(beginning) => Ok(beginning),
-        None => tail_within(path, 0, TAIL_BYTES),
+    let mut crash = GoCrash::default();
+    for line in tail_within(path, 0, DUMP_BYTES_MAX)?.lines() {
+        if !line.trim().is_empty() {
+            crash.push(line);
+        }
     }
-}
-
-/// The first lines of the crash of a Go program with which `output` ends, if it ends with one.
-fn beginning_of_go_crash(output: &str) -> Option<String> {
-    let lines = Vec::from_iter(output.lines().filter(|line| !line.trim().is_empty()));
-    // A dump ends with the file of a frame, or with the registers after a signal. Any other line is
-    // from a later start of the program.
-    let last = lines.last()?;
-    let is_register = matches!(
-        Vec::from_iter(last.split_whitespace())[..],
-        [_, value] if value.starts_with("0x")
-    );
-    let is_frame = last.starts_with('\t') && last.contains(".go:");
-    if !is_register && !is_frame {
-        return None;
-    }
-
-    let first = lines.iter().rposition(|line| {
-        let is_signal = line.starts_with("SIG") && line.contains(": ");
-        is_signal || line.starts_with("panic: ") || line.starts_with("fatal error: ")
-    })?;
-    // A library in C prints its failed assertion just before it aborts.
-    let first = first.saturating_sub(usize::from(lines[first].starts_with("SIGABRT")));
-    let beginning = lines[first..lines.len().min(first + CRASH_LINES)].join("\n");
-    let end = beginning.floor_char_boundary(usize::try_from(TAIL_BYTES).ok()?);
-    Some(beginning[..end].to_owned())
+    let Some(beginning) = crash.beginning() else {
+        return tail_within(path, 0, TAIL_BYTES);
+    };
+    let mut text = beginning.join("\n");
+    text.truncate(text.floor_char_boundary(usize::try_from(TAIL_BYTES).unwrap_or(usize::MAX)));
+    Ok(text)
 }
 
 /// The last `bytes` of a file as trimmed text, but nothing before the offset `from`.
@@ -171,7 +151,7 @@ mod tests {
         let idle = "goroutine 7 [sleep]:\nmain.wait()\n\t/app/main.go:9 +0x1d\n\n".repeat(300);
         let panic = format!("listening\npanic: no leader\n\n{idle}");
         assert!(quoted(&panic).starts_with("panic: no leader\ngoroutine 7"));
-        assert_eq!(quoted(&panic).lines().count(), CRASH_LINES);
+        assert_eq!(quoted(&panic).lines().count(), 8);
 
         let abort = format!("{panic}log.c:3: Assertion failed\nSIGABRT: abort\n{idle}gs     0x0\n");
         assert!(quoted(&abort).starts_with("log.c:3: Assertion failed\nSIGABRT"));
