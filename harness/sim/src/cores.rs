@@ -162,4 +162,7 @@ pub(super) struct DivergedPair {
     pub(super) first: usize,
     pub(super) second: usize,
     pub(super) applied: u64,
+    /// The other nodes whose state equals that of `first`, and those whose state equals that of
+    /// `second`.
+    pub(super) alike: [Vec<usize>; 2],
 }

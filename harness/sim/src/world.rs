@@ -518,10 +518,17 @@ impl<'a> World<'a> {
         let first = &self.names[diverged.first];
         let second = &self.names[diverged.second];
         let applied = diverged.applied;
-        let what = format!("{first} and {second} have applied {applied} and differ");
+        let what = format!("{first} and {second} have applied {applied} entries and differ");
+        let mut text = format!("The replicas of {what}.");
+        for (node, alike) in [first, second].into_iter().zip(&diverged.alike) {
+            if !alike.is_empty() {
+                let alike = Vec::from_iter(alike.iter().map(|&place| self.names[place].clone()));
+                text += &format!(" {} agreed with {node}.", finding::listed(&alike));
+            }
+        }
         let kind = FindingKind::Divergence;
         let nodes = vec![first.clone(), second.clone()];
-        let finding = finding::Finding::new(kind, self.now, nodes, format!("{what}."));
+        let finding = finding::Finding::new(kind, self.now, nodes, text);
         self.conductor
             .monitor()
             .report(finding.because("at equal positions"));

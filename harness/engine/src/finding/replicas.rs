@@ -381,13 +381,16 @@ fn divergence_finding(now: Nanos, states: &States, when: &str) -> Finding {
     let odd = groups[1..].concat();
     let odd_state = &states[&odd[0]];
     let usual_state = &states[&most[0]];
-    let text = format!(
+    let mut text = format!(
         "{} differed from {} {when}: {}, and {}.",
         listed(&odd),
         listed(most),
         odd_state.difference(&odd[0], usual_state),
         usual_state.difference(&most[0], odd_state)
     );
+    for group in groups.iter().filter(|group| group.len() > 1) {
+        text += &format!(" {} agreed.", listed(group));
+    }
     Finding::new(FindingKind::Divergence, now, odd, text)
 }
 

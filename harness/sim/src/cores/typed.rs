@@ -472,7 +472,12 @@ impl<R: Replica> Cores for TypedCores<R> {
             });
             let Some(first) = first else { continue };
             if states[first] != states[second] {
+                let alike = [first, second].map(|place| {
+                    let others = (0..states.len()).filter(|other| *other != place);
+                    Vec::from_iter(others.filter(|other| states[*other] == states[place]))
+                });
                 return Compared::Diverged(DivergedPair {
+                    alike,
                     first,
                     second,
                     applied: state.applied,

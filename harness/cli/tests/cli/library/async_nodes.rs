@@ -169,7 +169,7 @@ fn digests_are_compared_and_a_refused_start_says_why() {
     fails(
         diverging,
         Some(Outcome::Violation),
-        &["have applied 0 and differ"],
+        &["have applied 0 entries and differ"],
     );
     fails(simulated(""), None, &["n1 cannot start: it needs a mode"]);
 }
