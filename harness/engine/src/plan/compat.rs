@@ -22,6 +22,7 @@ use super::virtual_lab::Virtual;
 use super::{Plan, PlanError, Scenario, TargetInfo};
 use crate::fault::UnknownFaultKind;
 use crate::scenario::{Description, OwnSystem, SETTING as SYSTEM};
+use crate::workload::WorkloadKind;
 use released::boxed::VIRTUAL;
 use released::isolation::{ISOLATION, LEVEL, is_setting};
 use released::promise::PROMISE;
@@ -332,9 +333,26 @@ fn promise(plan: &Plan) -> Result<Option<Promise>, String> {
     let promise = named
         .or(usual)
         .map(|promise| promise.or_quiet_for(QUIET_TIME));
-    promise
-        .map(|promise| promise.fitting(plan.model()))
-        .transpose()
+    let Some(promise) = promise else {
+        return Ok(None);
+    };
+
+    // A user who names a promise wants that one, so the workload is what has to change.
+    let fits = |workload: &WorkloadKind| promise.fitting(workload.model()).is_ok();
+    let fitting = Vec::from_iter(WorkloadKind::all().filter(fits));
+    match (promise.fitting(plan.model()), &fitting[..]) {
+        (Err(_), [first, others @ ..]) if !kind.is_transactional() => {
+            let mut advice = format!("pass --workload {first}");
+            if !others.is_empty() {
+                let names = Vec::from_iter(others.iter().map(ToString::to_string));
+                advice += &format!(", or one of {}", names.join(", "));
+            }
+            Err(format!(
+                "the promise `{promise}` does not fit the workload `{kind}`: {advice}"
+            ))
+        }
+        (fitted, _) => fitted.map(Some),
+    }
 }
 
 /// The property of a plan that names none.
