@@ -9,7 +9,6 @@ mod brief_ending;
 pub(crate) mod occurrences;
 mod race_search;
 
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
@@ -150,7 +149,7 @@ impl Repetition<'_> {
         }
 
         // At most one run is kept, so record them in a temporary folder.
-        fs::create_dir_all(self.out)?;
+        disk::make_out(self.out)?;
         let scratch = tempfile::tempdir_in(self.out)?;
         let runner = self.quiet_runner(scratch.path());
         let workers = Workers::in_processes(runner, self.earlier.clone(), sweep.jobs.count);

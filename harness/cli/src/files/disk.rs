@@ -24,6 +24,17 @@ pub(crate) fn write_to(
         .map_err(Failure::Broken)
 }
 
+/// Makes the folder that runs are written into, unless it exists. Git is told to ignore a new
+/// folder with the usual name. One that the user has named may be meant for a commit.
+pub(crate) fn make_out(out: &Path) -> io::Result<()> {
+    let is_new = !out.exists();
+    fs::create_dir_all(out)?;
+    if is_new && out == Path::new("runs") {
+        fs::write(out.join(".gitignore"), "*\n")?;
+    }
+    Ok(())
+}
+
 /// The bytes of the disk that a file or folder takes, as far as it can be read. Links are not
 /// followed.
 pub(crate) fn size(path: &Path) -> u64 {

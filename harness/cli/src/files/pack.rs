@@ -210,7 +210,7 @@ fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
     if run.is_dir() {
         return Ok(run);
     }
-    fs::create_dir_all(out)?;
+    disk::make_out(out)?;
     let fresh = tempfile::tempdir_in(out)?;
     let mut source = GzDecoder::new(io::BufReader::new(File::open(pack)?));
     extract(&mut source, fresh.path())?;

@@ -24,7 +24,7 @@ use testimony_engine::{
 use testimony_report::StoppedEarly;
 use testimony_sim::{self as sim, Costs};
 
-use crate::files::disk::write_to;
+use crate::files::disk::{self, write_to};
 use crate::shell::console;
 use crate::shell::failure::stored::StoredFailure;
 use crate::shell::failure::{Failure, placed};
@@ -508,7 +508,7 @@ fn suffixes() -> impl Iterator<Item = String> {
 
 /// Creates a new folder in `out`, and appends a number to `name` if that is taken.
 fn make_fresh(out: &Path, name: &str) -> anyhow::Result<RunFolder> {
-    fs::create_dir_all(out)?;
+    disk::make_out(out)?;
     for suffix in suffixes() {
         let path = out.join(format!("{name}{suffix}"));
         match fs::create_dir(&path) {

@@ -40,7 +40,8 @@ fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
             "% of the time",
             "never had",
         ]);
-    assert_eq!(folder.path().join("runs").read_dir().unwrap().count(), 2);
+    assert_eq!(folder.path().join("runs").read_dir().unwrap().count(), 3);
+    assert_eq!(text_of(folder.path(), "runs/.gitignore"), "*\n");
     assert_eq!(
         json(&text_of(folder.path(), "runs/results.json"))["outcome"],
         "pass"

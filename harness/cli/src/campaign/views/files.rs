@@ -11,7 +11,7 @@ use super::json::ListFormat;
 use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::schedule::shard::Shard;
-use crate::files::disk::write_to;
+use crate::files::disk::{self, write_to};
 use crate::shell::console::{self, warnings};
 use crate::shell::failure::Failure;
 
@@ -108,7 +108,7 @@ fn unless_taken(path: PathBuf, is_ours: fn(&[u8]) -> bool) -> Option<PathBuf> {
 /// folder, for relative links.
 fn replace(path: &Path, text_for: &dyn Fn(&Path) -> String) -> Result<(), Failure> {
     let folder = path.parent().unwrap_or(Path::new(""));
-    let scratch = fs::create_dir_all(folder).and_then(|()| tempfile::tempdir_in(folder));
+    let scratch = disk::make_out(folder).and_then(|()| tempfile::tempdir_in(folder));
     let cannot = || format!("{} cannot be written", path.display());
     let scratch = scratch.with_context(cannot).map_err(Failure::Broken)?;
     let fresh = scratch.path().join("part");

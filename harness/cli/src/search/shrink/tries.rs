@@ -1,6 +1,5 @@
 //! Runs smaller plans side by side, and keeps the last run that shows the finding.
 
-use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -77,7 +76,7 @@ impl<'a> Tries<'a> {
         interrupts::listen(OnSecondInterrupt::Count);
 
         // Most runs are thrown away, so put them in a temporary folder and do not repeat them.
-        fs::create_dir_all(&options.out)?;
+        disk::make_out(&options.out)?;
         let scratch = tempfile::tempdir_in(&options.out)?;
         let storage_without_pruning = Runs::unlimited(scratch.path());
         let mut runner = Runner::new(storage_without_pruning, &options.limits);
