@@ -133,7 +133,8 @@ impl NextStep {
         }
         let lab = plan.lab_kind().row();
         // An external cluster keeps its state from one try to the next, so it is not shrunk.
-        if lab.nodes == NodeSource::Running || plan.script.is_some() {
+        let is_shrunk = plan.script.is_some() || plan.keys().shrunk;
+        if lab.nodes == NodeSource::Running || is_shrunk {
             return Some(NextStep::on("confirm", folder));
         }
         Some(NextStep::on(shrink_command(plan), folder))
