@@ -176,8 +176,17 @@ fn faults(plan: &RunSpec) -> Lines {
             Strike::Command if !trigger.faults.is_empty() => trigger.faults.join(" or "),
             strike => strike.to_string(),
         };
-        let mut strikes = Vec::from_iter(trigger.strike.iter().map(name));
-        strikes.dedup();
+        // A trigger lists a strike several times to draw it more often.
+        let mut strikes = Vec::new();
+        for strike in trigger.strike.iter().map(name) {
+            if !strikes.contains(&strike) {
+                strikes.push(strike);
+            }
+        }
+        let strikes = match &strikes[..] {
+            [others @ .., last] if !others.is_empty() => format!("{} or {last}", others.join(", ")),
+            _ => strikes.concat(),
+        };
         let until = trigger.until.map_or_else(String::new, |backlog| {
             format!(
                 ", until the node has missed {}",
@@ -186,7 +195,7 @@ fn faults(plan: &RunSpec) -> Lines {
         });
         lines.push((
             "trigger".into(),
-            format!("on {}: {}{until}", trigger.on, strikes.join(" or ")),
+            format!("on {}: {strikes}{until}", trigger.on),
         ));
     }
     lines
