@@ -438,7 +438,7 @@ fn is_new_finding(results: &Results, run: &RunResult) -> bool {
 }
 
 /// Whether a run is shown as progress. A seed is if it has a report or no earlier run has passed,
-/// and a preliminary run if it has a report and did not pass.
+/// and a first run if it has a report and did not pass.
 fn is_worth_progress_line(results: &Results, run: &RunResult) -> bool {
     let has_report = run.rendered.is_some();
     let has_passed = run.outcome == RunOutcome::Pass;

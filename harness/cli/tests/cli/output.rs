@@ -194,10 +194,12 @@ fn a_hunt_has_one_banner_and_its_card_begins_with_the_harm() {
     let page = text_of(at, "runs/index.html");
     let harm = run["harm"].as_str().unwrap();
     assert!(
-        page.contains(&format!("<h3>{harm}</h3><p class=\"faults\">It ")),
+        page.contains(&format!("<h3>{harm}</h3><p class=\"faults\">It")),
         "{page}"
     );
     assert!(!page.contains("before the time was up"));
+    // A hunt that ends at its first finding knows neither its rate nor its coverage.
+    assert!(!page.contains("interval") && !page.contains("under each fault"));
 }
 
 #[test]
@@ -215,7 +217,7 @@ fn a_passing_hunt_counts_its_first_runs_and_keeps_its_limits() {
     let at = folder.path();
     let hunt = "hunt --target raft --nodes 3 --time 2s --rate 30 --seeds 7..8";
     let brief = typed(at, hunt).exits_with(0).says(&[
-        "runs 2: 2 passed; 1 of them preliminary",
+        "runs 2: 2 passed; including 1 first run",
         "never had",
         "never varied",
         "unexplored",

@@ -87,7 +87,7 @@ pub(crate) struct Found {
     /// The number of the thread order, under `--interleavings`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) interleaving: Option<u64>,
-    /// The name of a preliminary run, which comes before the campaign's seeds.
+    /// The name of a first run, which comes before the campaign's seeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) first_run: Option<FirstRun>,
     /// The run's lab, if that is not the campaign's.

@@ -60,7 +60,7 @@ struct ResultsJson<'a> {
     first_seed: u64,
     /// How many seeds were run.
     seeds: u64,
-    /// The number of seeds, plus the preliminary runs and regressions that did not pass.
+    /// The number of seeds, plus the first runs and regressions that did not pass.
     runs: u64,
     /// How many seeds passed.
     passed: u64,
@@ -118,7 +118,7 @@ struct HuntJson<'a> {
     started: &'a str,
     /// The commit that was checked out. If shards differ in that, all are named.
     commit: Option<String>,
-    /// The outcome of each preliminary run.
+    /// The outcome of each first run.
     first_runs: BTreeMap<FirstRun, RunOutcome>,
     /// The seeds that `--for` cut short before they had a symptom.
     unfinished: BTreeSet<u64>,
@@ -321,7 +321,7 @@ impl Review<'_> {
             virtual_seconds: results.virtual_seconds(),
             seconds: results.seconds,
             coverage: results.coverage(),
-            // Each seed has one run. The total adds failed preliminary runs and regression tests.
+            // Each seed has one run. The total adds failed first runs and regression tests.
             seeds: results.runs(),
             runs: results.all_runs(),
             // Only for `testimony hunt`, the random search for bugs.
@@ -418,7 +418,7 @@ impl<'a> HuntJson<'a> {
             real_time_runs: totals.real_time_runs,
             // The seeds whose runs the time limit cut short.
             unfinished: results.unfinished(),
-            // The outcomes of the preliminary runs, which precede the random ones.
+            // The outcomes of the first runs, which precede the random ones.
             first_runs: results.first_runs(),
 
             // What the runs exercised.

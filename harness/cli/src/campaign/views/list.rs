@@ -66,7 +66,7 @@ impl Results {
     fn describe_run_count(&self) -> String {
         let unit = match self.subject.method {
             Method::Simulate => "seed",
-            // The summary's count of runs includes the preliminary ones, and this does not.
+            // The summary's count of runs includes the first runs, and this does not.
             _ if self.clean_first_runs() > 0 => "seed",
             Method::Run | Method::Hunt => "run",
         };

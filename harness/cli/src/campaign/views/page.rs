@@ -120,8 +120,11 @@ impl Review<'_> {
             page.sentences
                 .push(start_in_words(reach, self.results.seconds));
             page.availability = reach.activity.served_percent();
-            page.tables
-                .extend([pair_table(reach), setting_table(reach)]);
+            // A hunt that stopped early claims no coverage, and its table would be full of zeros.
+            if !self.has_stopped_at_finding() {
+                page.tables.push(pair_table(reach));
+            }
+            page.tables.push(setting_table(reach));
         }
     }
 }
@@ -172,6 +175,20 @@ fn property_table(results: &Results) -> PageTable {
 
 fn pair_table(reach: &Reach) -> PageTable {
     let workloads = reach.workloads();
+    if let [workload] = Vec::from_iter(workloads.clone())[..] {
+        let mut table = PageTable::new("Runs under each fault", &[]);
+        let mut counts = Vec::new();
+        for fault in reach.faults() {
+            counts.push(format!("{fault} {}", reach.runs_with(workload, fault)));
+        }
+        if !counts.is_empty() {
+            table
+                .rows
+                .push(vec![workload.to_owned(), counts.join(", ")]);
+        }
+        return table;
+    }
+
     let mut heads = vec!["fault"];
     heads.extend(&workloads);
     let mut table = PageTable::new("Runs of each workload under each fault", &heads);
@@ -262,10 +279,17 @@ fn add_outcome_details(entry: &mut CauseEntry, group: &Group, results: &Results)
     entry.faults = faults_in_words(group);
     entry.preceded_by = cause.preceded_by.iter().cloned().collect();
 
-    let mut clauses = vec![rate.describe_with_interval()];
-    if results.clean_first_runs() > 0 {
-        let runs = counted(results.clean_first_runs(), "preliminary run");
-        clauses.push(format!("this leaves out {runs} that passed"));
+    // One failing run gives no rate: a hunt ends at it, however rare the finding is.
+    let mut clauses = Vec::new();
+    if rate.hits > 1 {
+        clauses.push(rate.describe_with_interval());
+        if results.clean_first_runs() > 0 {
+            let runs = counted(results.clean_first_runs(), "first run");
+            clauses.push(format!("this leaves out {runs} that passed"));
+        }
+    } else {
+        let runs = counted(cause.count, "run");
+        clauses.push(format!("{runs} showed it, which gives no rate"));
     }
     clauses.extend(behind_in_words(group));
     entry.rate = Some(clauses.join("; "));
@@ -329,7 +353,7 @@ fn faults_in_words(finding: &Group) -> Option<String> {
             join_with_commas(&suspects)
         )
     } else {
-        format!("It showed under {names}; shrinking tells which faults it needs.")
+        format!("Its run had {names}; shrinking tells which faults it needs.")
     })
 }
 

@@ -75,7 +75,8 @@ impl Review<'_> {
             "{} of {}: {:.1} s of runs, from seed {}",
             results.subject.method.name(),
             self.system_and_labs(),
-            results.seconds,
+            // The simulator can find a bug in a few milliseconds, which is not "0.0 s".
+            results.seconds.max(0.1),
             results.first_seed(),
         )
     }
@@ -221,7 +222,7 @@ impl Review<'_> {
         }
         rows.extend(self.mixed_commits_row());
         rows.push(row("runs", self.runs_in_words()));
-        rows.extend(self.preliminary_runs_row());
+        rows.extend(self.first_runs_row());
         if let Some(reach) = &self.reach {
             rows.extend(list_row("trials", reach.facts.trials.in_words(), "; "));
         }
@@ -241,8 +242,8 @@ impl Review<'_> {
         Some(row("commits", text))
     }
 
-    /// The outcomes of the preliminary runs. They are a detail unless time was too short for some.
-    fn preliminary_runs_row(&self) -> Option<SummaryRow> {
+    /// The outcomes of the first runs. They are a detail unless time was too short for some.
+    fn first_runs_row(&self) -> Option<SummaryRow> {
         let mut items = Vec::new();
         for (name, outcome) in self.results.first_runs() {
             items.push(format!("{name}: {outcome}"));
@@ -288,7 +289,7 @@ impl Review<'_> {
         }
         match self.results.first_runs().len() {
             0 => text,
-            first => format!("{text}; {first} of them preliminary"),
+            first => format!("{text}; including {}", counted(first as u64, "first run")),
         }
     }
 

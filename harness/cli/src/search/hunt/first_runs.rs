@@ -35,7 +35,7 @@ const BEFORE_SAMPLE_PARTS: u32 = 8;
 const WITH_FAILOVER_FACTOR: f64 = 3.0;
 
 impl Hunter {
-    /// Makes the preliminary runs that calibrate a search for bugs to the system under test.
+    /// Makes the first runs that calibrate a search for bugs to the system under test.
     /// Measurements that an earlier search has cached are reused.
     pub(super) fn make_first_runs(
         &mut self,
@@ -309,7 +309,7 @@ impl Hunter {
         Ok(())
     }
 
-    /// Makes one preliminary run. `None` if the hunt is already decided, or has no time for it.
+    /// Makes one of the first runs. `None` if the hunt is already decided, or has no time for it.
     fn make_first_run(
         &mut self,
         setup: &HuntSetup<'_>,
@@ -403,7 +403,7 @@ fn report_unusable_lab(setup: &HuntSetup<'_>, runner: &HuntRuns<'_, '_>, run: Ru
     console::tell(&format!("the system does not run in the {name} lab: {why}"));
 }
 
-/// Whether a preliminary run has to be skipped, to leave enough time for the seeds.
+/// Whether a first run has to be skipped, to leave enough time for the seeds.
 fn would_delay_seeds(runner: &HuntRuns<'_, '_>, draft: &Draft, purpose: FirstRun) -> bool {
     match purpose {
         FirstRun::WithoutFaults => false,
@@ -413,7 +413,7 @@ fn would_delay_seeds(runner: &HuntRuns<'_, '_>, draft: &Draft, purpose: FirstRun
     }
 }
 
-/// Says what a preliminary run is doing, for a line of progress.
+/// Says what a first run is doing, for a line of progress.
 fn describe_activity(setup: &HuntSetup<'_>, purpose: FirstRun) -> String {
     match purpose {
         FirstRun::WithoutFaults if setup.hunt.pace().is_some() => {
