@@ -118,6 +118,10 @@ fn confirm_and_explain<I: Clone + Eq, O: Clone + Eq>(
     let explained = explain(checker, &operations, original, shrunk.anchor);
     if let Some(diagnostics) = diagnostics {
         diagnostics.has_preface = explained.has_preface;
+        diagnostics.dropped_anchor = shrunk.anchor.filter(|&anchor| {
+            let mut kept = operations.operations().iter();
+            explained.has_preface && kept.all(|operation| operation.call.index != anchor)
+        });
     }
 
     Ok(Counterexample {

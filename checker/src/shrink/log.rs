@@ -12,6 +12,10 @@ pub struct ShrinkLog {
     pub kept: Vec<Kept>,
     /// Whether the headline begins with an operation that stands for everything before it.
     pub has_preface: bool,
+    /// The `index` of that operation's invocation, if the counterexample can do without it, because
+    /// it only shows that the object had its initial state again.
+    #[doc(hidden)]
+    pub dropped_anchor: Option<u64>,
     /// Whether `kept` is left empty, which saves a check for each operation.
     pub(crate) is_brief: bool,
 }

@@ -437,7 +437,7 @@ fn is_unseen(operation: &Recorded, seen: &HashSet<&Value>) -> bool {
 }
 
 /// Builds the table of a counterexample, numbered in the order of calls: a row for each `selected`
-/// operation, and for each failed update that would explain the violation.
+/// operation, and for each that the explanation names outside the counterexample.
 fn build_rows(
     found: &Counterexample,
     selected: &[&Recorded],
@@ -446,7 +446,7 @@ fn build_rows(
     let contradicting_calls: HashSet<u64> = found.explanation.marked.iter().copied().collect();
 
     let mut rows = Vec::new();
-    for operation in selected.iter().copied().chain(&records.failed_updates) {
+    for operation in selected.iter().copied().chain(&records.outside) {
         let mut row = build_row(found, operation, records);
         row.marked = contradicting_calls.contains(&operation.call.index);
         rows.push(row);

@@ -184,8 +184,9 @@ impl DecidedRun {
     /// Derives the few steps that led to the violation.
     fn build_recap(&mut self) {
         let report = self.report_here();
-        let log =
-            |node: &str, from, to| node_logs::lines(self.folder(), &self.logs, node, from, to);
+        let log = |node: &str, from, to| {
+            node_logs::lines(self.folder(), &self.logs, self.plan(), node, from, to)
+        };
         self.recap = recap::story(&report, &log);
     }
 

@@ -4,7 +4,7 @@ use testimony_checker::transactions::Assessment;
 use testimony_checker::{Decision, Exhausted, Judgement, Reason, ShrinkLog, Verdict};
 use testimony_report::Detail;
 
-use crate::judge::simplest_key::CheckedKeys;
+use crate::judge::simplest_key::{CheckedKeys, Preface};
 
 /// A judgement, with further details for the report and the time that it took.
 pub(crate) struct DetailedJudgement {
@@ -12,8 +12,7 @@ pub(crate) struct DetailedJudgement {
     pub(crate) detail: Detail,
     /// How the counterexample was shrunk, if the user asked.
     pub(crate) shrink_log: Option<ShrinkLog>,
-    /// Whether the counterexample's headline begins with an earlier operation ("after ...").
-    pub(super) headline_needs_context: bool,
+    pub(super) preface: Preface,
     pub(super) keys: CheckedKeys,
     /// The time from the parsed history to the verdict.
     pub(super) check_seconds: f64,
@@ -27,7 +26,7 @@ impl DetailedJudgement {
             judgement,
             detail: Detail::default(),
             shrink_log: None,
-            headline_needs_context: false,
+            preface: Preface::default(),
             keys: CheckedKeys::default(),
             check_seconds,
             explain_seconds: 0.0,
@@ -42,7 +41,10 @@ impl DetailedJudgement {
             decision.conclude_with_brief_log()
         };
         DetailedJudgement {
-            headline_needs_context: log.has_preface,
+            preface: Preface {
+                exists: log.has_preface,
+                dropped_anchor: log.dropped_anchor,
+            },
             shrink_log: logs.then_some(log),
             ..DetailedJudgement::new(judgement, check_seconds)
         }

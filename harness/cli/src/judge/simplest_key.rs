@@ -44,10 +44,18 @@ pub(crate) struct CheckedKeys {
     unchecked: usize,
 }
 
+/// The words with which a headline may begin: "after" an operation that stands for all before it.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Preface {
+    pub(super) exists: bool,
+    /// The index of that operation, if the counterexample does not have it.
+    pub(super) dropped_anchor: Option<u64>,
+}
+
 /// The counterexample of another key.
 struct KeyViolation {
     counterexample: Counterexample,
-    headline_needs_context: bool,
+    preface: Preface,
     shrink_log: Option<ShrinkLog>,
 }
 
@@ -55,12 +63,10 @@ impl CheckedKeys {
     /// Picks the counterexample that is easiest to read when several keys violate consistency.
     ///
     /// `best` starts as the first one found. If another key has a better one, that replaces `best`
-    /// and its `shrink_log`. Returns a summary of the keys that were checked.
-    /// `headline_needs_context` says that the headline of `best` has to cite an earlier operation
-    /// ("after ..."), which makes it harder to read.
+    /// with its `preface` and its `shrink_log`. Returns a summary of the keys that were checked.
     pub(crate) fn choose_simplest(
         best: &mut Counterexample,
-        headline_needs_context: bool,
+        preface: &mut Preface,
         shrink_log: &mut Option<ShrinkLog>,
         file: &HistoryFile,
         test_certainty: CertaintyTest,
@@ -78,19 +84,17 @@ impl CheckedKeys {
         // Rate the first counterexample. It is certain if it holds however the file is interpreted.
         let first_certainty = test_certainty(file, best, &budget);
         summary.record_violating_key(best, first_certainty);
-        let mut best_rank = CounterexampleRank::of(best, headline_needs_context, first_certainty);
+        let mut best_rank = CounterexampleRank::of(best, *preface, first_certainty);
 
         // Rate the others. Certain beats uncertain, and of two certain ones the simpler wins.
         for candidate in candidates {
             let certainty = test_certainty(file, &candidate.counterexample, &budget);
             summary.record_violating_key(&candidate.counterexample, certainty);
-            let rank = CounterexampleRank::of(
-                &candidate.counterexample,
-                candidate.headline_needs_context,
-                certainty,
-            );
+            let rank =
+                CounterexampleRank::of(&candidate.counterexample, candidate.preface, certainty);
             if rank.is_better_than(&best_rank) {
                 *best = candidate.counterexample;
+                *preface = candidate.preface;
                 *shrink_log = candidate.shrink_log;
                 best_rank = rank;
             }
@@ -148,7 +152,7 @@ impl CheckedKeys {
                 Verdict::Undecided(_) => self.unchecked += 1,
                 Verdict::Illegal(counterexample) => violations.push(KeyViolation {
                     counterexample: *counterexample,
-                    headline_needs_context: result.headline_needs_context,
+                    preface: result.preface,
                     shrink_log: result.shrink_log,
                 }),
             }
@@ -208,14 +212,10 @@ struct CounterexampleRank {
 }
 
 impl CounterexampleRank {
-    fn of(
-        counterexample: &Counterexample,
-        headline_needs_context: bool,
-        certainty: Certainty,
-    ) -> Self {
+    fn of(counterexample: &Counterexample, preface: Preface, certainty: Certainty) -> Self {
         CounterexampleRank {
             is_certain: certainty == Certainty::Certain,
-            difficulty: difficulty(counterexample, headline_needs_context),
+            difficulty: difficulty(counterexample, preface),
         }
     }
 
@@ -232,10 +232,10 @@ struct Difficulty {
     size: usize,
 }
 
-fn difficulty(counterexample: &Counterexample, headline_needs_context: bool) -> Difficulty {
+fn difficulty(counterexample: &Counterexample, preface: Preface) -> Difficulty {
     // A headline that begins with an earlier operation ("after ...") is harder to follow, and
     // counts as two more operations.
-    let preface = usize::from(headline_needs_context);
+    let preface = usize::from(preface.exists);
     Difficulty {
         lacks_plain_explanation: !counterexample.explanation.is_plain(),
         size: counterexample.operations.operations().len() + 2 * preface,

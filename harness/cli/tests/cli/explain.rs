@@ -244,7 +244,7 @@ fn an_answer_that_matters_is_not_said_to_be_of_no_matter() {
         ],
     );
     let said = run_on(&["check"], "h.jsonl", &counter, 1).stdout;
-    has(&said, &["add 3 → 4", "nothing before it matters"]);
+    has(&said, &["add 3 → 4", "earlier operations are left out"]);
     assert!(!said.contains("answered does not matter"), "{said}");
 }
 

@@ -294,7 +294,8 @@ pub(crate) fn delta_tells_more(examination: &Examination) -> bool {
     match examination.delta {
         Delta::AtLeast(0) => false,
         Delta::Least(delta) | Delta::AtLeast(delta) => worst != Some(delta),
-        Delta::Never => true,
+        // The count of answers that were never right says this already.
+        Delta::Never => examination.answers.unexplained == 0,
     }
 }
 

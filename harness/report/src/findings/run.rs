@@ -104,6 +104,7 @@ impl Report<'_> {
         let is_history = |finding: &Finding| finding.kind == FindingKind::History;
         let what = match (self.outcome(), self.claim()) {
             (RunOutcome::Broken, _) if run.was_only_interrupted() => "was tested in part only",
+            (RunOutcome::Broken, _) if run.is_only_open() => "showed an unexplained symptom",
             (RunOutcome::Broken, _) => "was not tested",
             (RunOutcome::Violation, _)
                 if self.counterexample().is_none() || self.failed_assertion().is_some() =>
@@ -142,7 +143,7 @@ impl Report<'_> {
     /// come before their effects, such as missing final reads.
     pub(super) fn shortcomings_of_run(&self, run: &RunFacts<'_>) -> Vec<String> {
         let (effects, causes): (Vec<Gap>, Vec<Gap>) = run
-            .gaps()
+            .gaps_to_tell()
             .into_iter()
             .partition(|gap| gap.reason.is_effect());
         let mut said = Vec::from_iter(causes.iter().map(|gap| gap.reason.to_string()));
@@ -170,7 +171,8 @@ impl Report<'_> {
     /// The advice after a broken run.
     pub(crate) fn advice_if_broken(&self) -> Option<&'static str> {
         let run = self.run.as_ref()?;
-        if !self.is_broken() {
+        // The sentence on a symptom says itself what to look for.
+        if !self.is_broken() || run.is_only_open() {
             return None;
         }
         Some(if run.was_only_interrupted() {
@@ -189,6 +191,19 @@ impl Report<'_> {
             return Some(format!("{error} {advice}"));
         }
         Some(advice.to_owned())
+    }
+
+    /// When and by which event a violation has ended the run early, if one has.
+    pub(crate) fn early_stop_in_words(&self) -> Option<String> {
+        let stopped = self.run.as_ref()?.stopped_early?;
+        let explained = self.counterexample().and_then(|found| found.key.as_ref());
+        Some(match explained {
+            Some(key) if phrase::json(key) != stopped.key => {
+                let key = phrase::key_name(key);
+                format!("{stopped}; this report explains a simpler violation, on key {key}")
+            }
+            _ => stopped.to_string(),
+        })
     }
 
     /// The operations that were not completed, by their errors.
@@ -301,13 +316,23 @@ impl<'a> RunFacts<'a> {
         self.decision_with(Standing::Holds).gaps.clone()
     }
 
+    /// The gaps that a report has sentences for. A simulation also remarks on each failed start of
+    /// a node, which the finding of its crash has told.
+    fn gaps_to_tell(&self) -> Vec<Gap> {
+        let mut gaps = self.gaps();
+        if self.spec.lab_kind().is_simulated() && self.found(FindingKind::Crash).is_some() {
+            gaps.retain(|gap| !matches!(gap.reason, Reason::Remark(_)));
+        }
+        gaps
+    }
+
     /// How many of the report's shortcomings are about the run as a whole, and so lead it.
     pub(crate) fn leading_shortcomings(&self) -> usize {
         // A symptom is printed among the findings.
         let leads = |gap: &&Gap| {
             !gap.reason.is_effect() && !matches!(gap.reason, Reason::InconclusiveFinding(_))
         };
-        self.gaps().iter().filter(leads).count()
+        self.gaps_to_tell().iter().filter(leads).count()
     }
 
     /// A short description of the run: `raft, 5 nodes, 10 clients, seed 42`.
@@ -415,6 +440,14 @@ impl<'a> RunFacts<'a> {
         };
         let gaps = self.gaps();
         !gaps.is_empty() && gaps.iter().all(is_of_the_end)
+    }
+
+    /// Whether the run has tested all that it should, and fails only for symptoms that may not be
+    /// the system's fault.
+    fn is_only_open(&self) -> bool {
+        let is_symptom = |gap: &Gap| matches!(gap.reason, Reason::InconclusiveFinding(_));
+        let gaps = self.gaps();
+        !gaps.is_empty() && gaps.iter().all(is_symptom)
     }
 
     /// The injections, counted, in one line: `14 planned, 13 verified, 13 healed, 1 skipped`.
@@ -571,6 +604,16 @@ impl<'a> RunFacts<'a> {
             .is_some_and(|ending| ending.observations.absences.contains(&record.injection))
     }
 
+    /// What the report calls an injection. One that leaves a bare majority is recorded as
+    /// `kill-one` or the like, however many nodes it takes.
+    pub(crate) fn name_of<'b>(&self, record: &'b InjectionRecord) -> &'b str {
+        if self.is_absence(record) {
+            "bare-majority"
+        } else {
+            record.name()
+        }
+    }
+
     /// The nodes that died, that a fault took for good, or whose heal failed. A summary may say
     /// that they served, because their clients went on to another node.
     fn nodes_left_down(&self) -> Vec<&str> {
@@ -668,14 +711,10 @@ impl<'a> RunFacts<'a> {
     /// Lists the run's configuration as table rows, such as `("Nodes", "3")`.
     pub(crate) fn plan_rows(&self) -> Vec<(&'static str, String)> {
         let plan = self.plan;
-        let bug = plan.bug.as_deref().unwrap_or("none");
-        let mut rows = vec![
-            ("Seed", self.seed()),
-            ("Target", self.target()),
-            ("Planted bug", bug.to_owned()),
-            ("Lab", plan.lab.clone()),
-            ("Nodes", plan.nodes.to_string()),
-        ];
+        let mut rows = vec![("Seed", self.seed()), ("Target", self.target())];
+        rows.extend(plan.bug.clone().map(|bug| ("Planted bug", bug)));
+        rows.push(("Lab", plan.lab.clone()));
+        rows.push(("Nodes", plan.nodes.to_string()));
         rows.extend(self.load_and_timing_rows());
 
         let mut settings = Vec::new();
@@ -737,7 +776,7 @@ impl<'a> RunFacts<'a> {
     }
 
     /// The faults as stretches of time. One that was never healed lasts until `end`.
-    pub(super) fn bands(&self, end: u64) -> Vec<FaultSpan> {
+    pub(crate) fn bands(&self, end: u64) -> Vec<FaultSpan> {
         self.injections
             .iter()
             .map(|injection| band(injection, end, self))

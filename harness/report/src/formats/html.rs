@@ -12,11 +12,12 @@ mod run;
 
 use maud::{Markup, html};
 use testimony_checker::promises::one_pass::Spread;
+use testimony_engine::finding::listed;
 
 use crate::decision::outcome::RunOutcome;
 use crate::exploration::Exploration;
 use crate::findings::report::Report;
-use crate::findings::run::finding::in_words;
+use crate::findings::run::finding::{further_lines, in_words};
 use crate::formats::text::{judged, shrunk, took};
 use crate::overview::harm::Harm;
 use crate::plot;
@@ -91,6 +92,8 @@ fn explain_outcome(report: &Report<'_>) -> Vec<String> {
     {
         sentences = report.shortcomings();
         sentences.truncate(run.leading_shortcomings());
+        // A node that cannot start gives the same reason at every try.
+        sentences.dedup();
     }
     sentences.push(report.reason());
     if report.counterexample().is_some()
@@ -144,9 +147,7 @@ fn proof(report: &Report<'_>) -> Markup {
                 }))
             }
         }
-        @if report.findings().next().is_some() {
-            (section("What was found", &findings(report)))
-        }
+        (findings(report))
     }
 }
 
@@ -200,28 +201,43 @@ fn count_tile(count: usize, noun: &str) -> (String, String) {
     (phrase::count(count as u64), format!("{noun}{ending}"))
 }
 
-/// The run's findings about its nodes, each with its evidence.
+/// The run's findings about its nodes, each with its evidence. Of one that the banner states, only
+/// the evidence is left, and the section is left out if nothing is.
 fn findings(report: &Report<'_>) -> Markup {
-    let findings = report
-        .findings()
-        .filter(|finding| !report.is_covered_by_timeline(finding));
-    html! {
-        @for finding in findings {
-            p { (prose(&in_words(finding))) }
-            @if !finding.lines.is_empty() { pre.log { (finding.lines.join("\n")) } }
-            @if !finding.states.is_empty() { pre.log { (finding.states.join("\n")) } }
-            @if let Some(advice) = report.advice_on(finding) { p.note { (prose(&advice)) } }
+    let banner = explain_outcome(report).join(" ");
+    let mut parts = Vec::new();
+    for finding in report.findings() {
+        let is_stated = banner.contains(&finding.text);
+        let lines = further_lines(finding);
+        let advice = report.advice_on(finding);
+        let has_evidence = !lines.is_empty() || !finding.states.is_empty();
+        if report.is_covered_by_timeline(finding)
+            || (is_stated && !has_evidence && advice.is_none())
+        {
+            continue;
         }
+        parts.push(html! {
+            @if !is_stated {
+                p { (prose(&in_words(finding))) }
+            } @else if has_evidence && !finding.nodes.is_empty() {
+                p { "The evidence on " (listed(&finding.nodes)) ":" }
+            }
+            @if !lines.is_empty() { pre.log { (lines.join("\n")) } }
+            @if !finding.states.is_empty() { pre.log { (finding.states.join("\n")) } }
+            @if let Some(advice) = advice { p.note { (prose(&advice)) } }
+        });
     }
+    let content = html! { @for part in &parts { (part) } };
+    html! { @if !parts.is_empty() { (section("What was found", &content)) } }
 }
 
 /// Notes on the check: its size, its duration, and the reader's warnings.
 fn notes(report: &Report<'_>) -> Markup {
     html! {
         @if let Some(judgement) = report.judgement {
-            p.note { (judged(judgement, report.model)) "." }
+            p.note { "The checker judged " (judged(judgement, report.model)) "." }
         }
-        @if let Some(timings) = report.timings { p.note { (took(timings)) "." } }
+        @if let Some(timings) = report.timings { p.note { "It took " (took(timings)) "." } }
         @for warning in &report.recording.warnings { p.note { (prose(&warning.to_string())) } }
     }
 }

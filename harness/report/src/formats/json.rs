@@ -455,7 +455,7 @@ fn seconds(timings: Timings) -> Seconds {
 
 fn shrunk<'a>(found: &'a Counterexample, recording: &'a Recording) -> Shrunk<'a> {
     let denied = denied::events(found, recording);
-    let is_denied = |index: &u64| denied.iter().any(|(call, _)| call.index == *index);
+    let outside = denied::blamed_call_indices(found);
     let marked = found.explanation.marked.iter().copied();
     let edge = |edge: &CycleEdge| Edge {
         from: edge.from,
@@ -466,7 +466,7 @@ fn shrunk<'a>(found: &'a Counterexample, recording: &'a Recording) -> Shrunk<'a>
         operations: found.operations.operations().len(),
         original_operations: found.original_operations,
         confirmed_by: found.confirmed_by.name(),
-        marked: marked.filter(|index| !is_denied(index)).collect(),
+        marked: marked.filter(|index| !outside.contains(index)).collect(),
         cycle: found.explanation.cycle.iter().flatten().map(edge).collect(),
         notes: found.notes.iter().map(relaxed).collect(),
         recorded_as_failed: denied.iter().map(|(call, end)| failed(call, end)).collect(),

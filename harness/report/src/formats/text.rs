@@ -100,12 +100,12 @@ impl Report<'_> {
             .run
             .as_ref()
             .map_or(0, |run| run.leading_shortcomings());
-        let mut untested_reasons: Vec<String> = shortcomings
+        let mut reasons: Vec<String> = shortcomings
             .drain(..leading.min(shortcomings.len()))
             .collect();
         // A node that cannot start gives the same reason at every try, so print it once.
-        untested_reasons.dedup();
-        for reason in untested_reasons {
+        reasons.dedup();
+        for reason in reasons {
             page.ranked(Rank::Remark).sentences(&reason);
             page.gap();
         }

@@ -25,6 +25,9 @@ use crate::words::table::LabelledRow;
 
 /// A brief report names an outage of at least this many nanoseconds.
 const NOTABLE_OUTAGE: u64 = 1_000_000_000;
+/// Errors without a fault are notable if at least so many calls get one, and over one in so many.
+const CALM_ERRORS_MIN: u64 = 3;
+const CALM_ERRORS_SHARE: u64 = 20;
 
 /// How much a run exercised: leader changes, restarts and outages. It is the JSON field `coverage`.
 #[derive(Debug, Serialize)]
@@ -88,7 +91,8 @@ impl Coverage {
             warnings.extend(outages.warning(run));
             warnings.extend(leaders.and_then(Leaders::warning));
             warnings.extend(losses.and_then(undelivered_warning));
-            warnings.extend(instability_warning(run, leaders, &statistics));
+            let instability = instability_warning(run, leaders, &statistics);
+            warnings.extend(instability.or_else(|| error_warning(run, &statistics)));
         }
 
         let suggestions = proposals::propose(&statistics, run);
@@ -370,6 +374,40 @@ fn instability_warning(
         sentences.push("If the load is the cause, lower `rate`.".to_owned());
     }
     Some(sentences.join(" "))
+}
+
+/// A warning that quotes the usual error, if the cluster gave errors while it served and no fault
+/// had come yet. Among the calls that faults spoil, a reader would take them for more of those.
+fn error_warning(run: &RunFacts<'_>, figures: &Figures) -> Option<String> {
+    let served = figures.waits.first_update()?;
+    let first_fault = run.injections.iter().map(|fault| fault.requested_at).min();
+    let is_transactional = run.plan.workload.name.is_transactional();
+
+    let mut calls = 0;
+    let mut incomplete = 0;
+    for call in &figures.samples.ended {
+        if call.called < served || first_fault.is_some_and(|fault| call.returned >= fault.0) {
+            continue;
+        }
+        // Transactions abort when they conflict, so their failures are normal.
+        let is_abort = is_transactional && call.ending == Ending::Failed;
+        calls += 1;
+        incomplete += u64::from(call.ending != Ending::Ok && !is_abort);
+    }
+    if incomplete < CALM_ERRORS_MIN || incomplete * CALM_ERRORS_SHARE <= calls {
+        return None;
+    }
+
+    let error = Errors::quote_commonest(&Errors::from_counts(&figures.errors))?;
+    let when = match first_fault {
+        Some(_) => "Before the first fault",
+        None => "Without any fault",
+    };
+    Some(format!(
+        "{when}, {} of {} did not complete. In the whole run, {error}",
+        count(incomplete),
+        counted(calls, "call")
+    ))
 }
 
 /// Counts the calls that a healthy cluster would have completed.

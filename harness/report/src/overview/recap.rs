@@ -1,13 +1,16 @@
-//! How a run came to its violation, in about five steps: which node led, the fault, the answers
-//! that contradict each other or the finding, and which node took over.
+//! How a run came to its violation, in a few steps: which node led, the faults, the answers that
+//! contradict each other or the finding, and which node took over.
 //! It gives times, and claims no cause. Its operations are rows of the counterexample's table.
+
+mod faults;
+mod replicas;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use testimony_core::{Event, Function, Kind, Outcome};
-use testimony_engine::finding::{Finding, FindingKind, Severity};
-use testimony_engine::{Action, InjectionRecord, NodeName};
+use testimony_engine::finding::{Finding, FindingKind, Severity, listed};
+use testimony_engine::{InjectionRecord, NodeName};
 
 use crate::blame::sightings::reads_of;
 use crate::findings::report::Report;
@@ -15,12 +18,10 @@ use crate::findings::run::RunFacts;
 use crate::findings::run::finding::claim;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
-use crate::overview::leaders::{
-    AFTERMATH, Reign, Span, exits_of, fault_span, hits, reign_at, reigns,
-};
+use crate::overview::leaders::{AFTERMATH, Reign, Span, fault_span, hits, reign_at, reigns};
 use crate::scene::{Scene, Shown};
-use crate::words::links;
 use crate::words::phrase;
+use faults::{down_in_words, fault_steps, steps_of_faults_in_effect};
 
 /// The most operations among the steps.
 const OPERATIONS_MAX: usize = 4;
@@ -30,8 +31,8 @@ const VALUE_MAX: usize = 24;
 const NEAR: u64 = 1_000_000_000;
 
 /// Builds the short timeline of how a run came to its violation: which node led, the most relevant
-/// fault, and the answers that contradict each other. It is empty unless the history is illegal and
-/// has times, or a finding follows a fault.
+/// fault and those that were in effect, and the answers that contradict each other. It is empty
+/// unless the history is illegal and has times, or a finding follows a fault.
 ///
 /// The steps quote their nodes' logs. `read_log` gives the lines that a node wrote between two
 /// times.
@@ -49,10 +50,16 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     let main_fault = answers.choose_main_fault(run, &leaders);
     let start = answers.timeline_start(run, main_fault);
     let mut steps = answers.cluster_steps(run, &leaders, main_fault, start);
-    steps.extend(answers.into_steps());
+    let times = Vec::from_iter(answers.steps.iter().map(|step| step.time_ns));
+    steps.extend(steps_of_faults_in_effect(run, &times, &steps));
+    steps.extend(answers.into_steps(run));
 
     // The report's title names a failed assertion even beside a wrong answer, so add its step.
-    steps.extend(report.failed_assertion().map(finding_step));
+    steps.extend(
+        report
+            .failed_assertion()
+            .map(|found| finding_step(run, found)),
+    );
     steps.extend(report.held_thread_step());
     steps.sort_by_key(|step| step.time_ns);
 
@@ -69,6 +76,8 @@ struct ContradictingAnswers {
     last_at: u64,
     /// If an update was lost, the last read that still had it.
     last_good_read: Option<Step>,
+    /// If the last answer is among the last reads of its key, which nodes agreed in those.
+    agreement: Option<Step>,
 }
 
 impl ContradictingAnswers {
@@ -76,7 +85,9 @@ impl ContradictingAnswers {
     fn find(report: &Report<'_>) -> Option<Self> {
         let scene = report.scene().unwrap_or_default();
         let steps = contradicting_answer_steps(report, &scene)?;
+        let last_answer = scene.contradicting().max_by_key(|shown| shown.to)?;
         Some(ContradictingAnswers {
+            agreement: replicas::agreement_step(last_answer, &report.recording.events),
             first_at: steps.iter().map(|step| step.time_ns).min()?,
             last_at: steps.iter().map(|step| step.time_ns).max()?,
             last_good_read: last_read_of_lost_update(report, &scene),
@@ -146,9 +157,15 @@ impl ContradictingAnswers {
         Some(fault_steps(run, fault, node, self.last_at))
     }
 
-    /// The steps of the answers, after that of the last good read unless it is among them.
-    fn into_steps(self) -> Vec<Step> {
+    /// The steps of the answers, after that of the last good read unless it is among them. The last
+    /// answer names the nodes that were down.
+    fn into_steps(self, run: &RunFacts<'_>) -> Vec<Step> {
         let mut steps = self.steps;
+        if let Some(last) = steps.iter_mut().max_by_key(|step| step.time_ns) {
+            let down = down_in_words(run, last.time_ns, last.node.as_deref().as_slice());
+            last.text += &phrase::printable(&down);
+        }
+        steps.extend(self.agreement);
         if let Some(read) = self.last_good_read
             && !has_step_at(&steps, read.time_ns)
         {
@@ -207,8 +224,8 @@ fn drop_startup_log(steps: &mut [Step], reigns: &[Reign<'_>], start: u64) {
     }
 }
 
-/// The steps to the first finding, from the last fault on its nodes, or else from the last one that
-/// was still in effect. They quote no logs, because the finding has its own lines.
+/// The steps to the first finding: the last fault on its nodes, or else the last one that was still
+/// at work, and the others in effect. They quote no logs, because the finding has its own lines.
 fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
     let run = report.run.as_ref()?;
     let finding = report.finding()?;
@@ -223,34 +240,63 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
         fault.verified && from <= time && (is_at_work || is_on_its_node(fault))
     });
     let mut steps = Vec::new();
-    if let Some(fault) = earlier.max_by_key(|fault| (is_on_its_node(fault), fault.requested_at)) {
+    let by_relevance = |fault: &&InjectionRecord| (is_on_its_node(fault), fault.requested_at);
+    if let Some(fault) = earlier.clone().max_by_key(by_relevance) {
         steps = leader_steps(&reigns(&run.roles()), fault.requested_at.0, time);
         steps.extend(fault_steps(run, fault, None, time));
     }
+    steps.extend(steps_of_faults_in_effect(run, &[time], &steps));
+
+    // A replica that fell behind at its first fault is noticed only at the end, so the last fault
+    // alone would look like the cause.
+    let on_its_nodes = Vec::from_iter(earlier.filter(|fault| is_on_its_node(fault)));
+    if matches!(finding.kind, FindingKind::Divergence | FindingKind::Stall)
+        && on_its_nodes.len() > 1
+        && let Some(first) = on_its_nodes.iter().min_by_key(|fault| fault.requested_at)
+    {
+        let mut first_steps = fault_steps(run, first, None, time);
+        let is_one_of_them = |told: &Step| {
+            let mut own = first_steps.iter();
+            own.any(|step| step.time_ns == told.time_ns && step.text == told.text)
+        };
+        steps.retain(|told| !is_one_of_them(told));
+        let start = &mut first_steps[0];
+        start.text += &format!(", the first of {} faults", on_its_nodes.len());
+        if let [node] = &finding.nodes[..] {
+            start.text += &phrase::printable(&format!(" on {node}"));
+        }
+        start.injection = None;
+        steps.extend(first_steps);
+    }
+
     steps.extend(report.held_thread_step());
     if steps.is_empty() {
         return None;
     }
-    steps.push(finding_step(finding));
+    steps.push(finding_step(run, finding));
     // A restart is verified after the node has run for a while, and may have crashed already.
     steps.retain(|step| step.time_ns <= time);
     steps.sort_by_key(|step| step.time_ns);
     Some(steps)
 }
 
-fn finding_step(finding: &Finding) -> Step {
-    let node = finding.nodes.first().map(NodeName::as_str);
-    Step::new(finding.time.0, node, &finding_in_brief(finding))
+fn finding_step(run: &RunFacts<'_>, finding: &Finding) -> Step {
+    let nodes = Vec::from_iter(finding.nodes.iter().map(NodeName::as_str));
+    let text = finding_in_brief(finding) + &down_in_words(run, finding.time.0, &nodes);
+    Step::new(finding.time.0, nodes.first().copied(), &text)
 }
 
 /// A few words on a finding, for its step in the timeline. The report prints the full text above.
 fn finding_in_brief(finding: &Finding) -> String {
-    let mut nodes = Vec::from_iter(finding.nodes.iter().map(NodeName::as_str)).join(", ");
+    let mut nodes = listed(&finding.nodes);
     if nodes.is_empty() {
         nodes = "the system".to_owned();
     }
     match finding.kind {
         FindingKind::TwoLeaders => format!("{nodes} led in one term"),
+        FindingKind::Divergence if finding.nodes.len() == 1 => {
+            format!("the replica of {nodes} differed")
+        }
         FindingKind::Divergence => format!("the replicas of {nodes} differed"),
         _ => format!("{nodes} {}", claim(Some(finding))),
     }
@@ -357,7 +403,12 @@ fn answer(operation: &Shown, what: &str) -> Option<Step> {
     let node = operation.route.last();
     let asks = matches!(
         operation.call.f,
-        Function::Read | Function::Contains | Function::Dequeue
+        Function::Read
+            | Function::Contains
+            | Function::Dequeue
+            | Function::Poll
+            | Function::CommittedOffset
+            | Function::Watch
     );
     let (verb, time) = match &operation.outcome {
         Outcome::Completed(told) if asks || told.swapped == Some(false) => {
@@ -374,7 +425,8 @@ fn answer(operation: &Shown, what: &str) -> Option<Step> {
 }
 
 /// Chooses among the faults between the times `first` and `last`: one that was in effect on a node
-/// while it answered, else the first that hit such a node or the leader, else the latest.
+/// while it answered, else the first that hit such a node or the leader, else the latest. One that
+/// was healed before `first` comes last.
 fn most_relevant_fault<'a>(
     run: &RunFacts<'a>,
     answers: &[Step],
@@ -395,7 +447,8 @@ fn most_relevant_fault<'a>(
         let held = hit.clone().any(|step| (from..=to).contains(&step.time_ns));
         let on_leader = reign_at(reigns, from).is_some_and(|reign| is_hit(reign.node.as_str()));
         let matters = to >= first && (on_leader || hit.count() > 0);
-        (held, matters, matters.then_some(Reverse(from)), from)
+        let earliest = matters.then_some(Reverse(from));
+        (held, matters, earliest, to >= first, from)
     })
 }
 
@@ -413,102 +466,6 @@ fn last_fault_on_answering_node<'a>(
             && hits(fault, node, run.plan.nodes)
     });
     between.max_by_key(|fault| fault_span(run, fault).from)
-}
-
-/// Builds the timeline's steps for one fault up to the time `until`: its start, its heal, and the
-/// last exit and restart that it caused. The start and the heal will quote the log of `node`.
-fn fault_steps(
-    run: &RunFacts<'_>,
-    fault: &InjectionRecord,
-    node: Option<&str>,
-    until: u64,
-) -> Vec<Step> {
-    let started_at = fault_start_time(run, fault, until);
-    let mut steps = vec![Step {
-        injection: Some(fault.injection),
-        ..Step::new(started_at, node, &describe_fault_start(run, fault))
-    }];
-
-    if let Some(healed_at) = fault.ended_at
-        && healed_at.0 <= until
-        && !fault.action.is_instant()
-    {
-        steps.push(Step::new(healed_at.0, node, &describe_heal(fault)));
-    }
-
-    steps.extend(last_exit_and_restart_steps(run, fault, until));
-    steps
-}
-
-/// The time at which a timeline that ends at `until` shows the start of a fault.
-fn fault_start_time(run: &RunFacts<'_>, fault: &InjectionRecord, until: u64) -> u64 {
-    // A fault may be verified only after the failed call, the exit or the violation that it has
-    // caused. Use the time of the request then, so that the cause comes before its effect.
-    let verified_at = fault.started_at.unwrap_or(fault.requested_at).0;
-    if fault.kind.depends_on_the_server()
-        || verified_at > until
-        || exits_of(run, fault).any(|exit| exit.at.0 <= verified_at)
-    {
-        fault.requested_at.0
-    } else {
-        verified_at
-    }
-}
-
-/// Builds the steps for the last exit that a fault caused, and the node's restart, up to `until`.
-fn last_exit_and_restart_steps(
-    run: &RunFacts<'_>,
-    fault: &InjectionRecord,
-    until: u64,
-) -> Vec<Step> {
-    let exits = exits_of(run, fault).filter(|exit| exit.at.0 <= until);
-    let Some(exit) = exits.last() else {
-        return Vec::new();
-    };
-
-    let node = exit.node.as_str();
-    let exit_text = format!("{node} exited, as {} allows", fault.name());
-    let mut steps = vec![Step::new(exit.at.0, Some(node), &exit_text)];
-    if let Some(restarted_at) = exit.back_at
-        && restarted_at.0 <= until
-    {
-        let restart_text = format!("{node} restarted");
-        steps.push(Step::new(restarted_at.0, Some(node), &restart_text));
-    }
-    steps
-}
-
-/// Says what a fault did, such as "n1 killed", followed by its name and its injection.
-fn describe_fault_start(run: &RunFacts<'_>, fault: &InjectionRecord) -> String {
-    let nodes = affected_node_names(&fault.action);
-    let effect = match &fault.action {
-        Action::Kill { .. } | Action::Upgrade { .. } => format!("{nodes} killed"),
-        Action::PowerLoss { .. } => format!("{nodes} lost power"),
-        Action::Pause { .. } => format!("{nodes} paused"),
-        Action::Command { node, .. } | Action::Once { node, .. } => {
-            format!("fault injected into {node}")
-        }
-        other => links::action(&other.to_string(), run.plan.nodes as usize),
-    };
-    let injection = run.injection_in_words(fault.injection);
-    format!("{effect} ({}, {injection})", fault.name())
-}
-
-/// Says how a fault ended, such as "n1 restarted".
-fn describe_heal(fault: &InjectionRecord) -> String {
-    let nodes = affected_node_names(&fault.action);
-    match fault.action {
-        Action::Kill { .. } | Action::Upgrade { .. } | Action::PowerLoss { .. } => {
-            format!("{nodes} restarted")
-        }
-        Action::Pause { .. } => format!("{nodes} resumed"),
-        _ => format!("injection {} healed", fault.injection),
-    }
-}
-
-/// Lists the nodes that an action may stop, such as "n1, n2".
-fn affected_node_names(action: &Action) -> String {
-    Vec::from_iter(action.lives().into_iter().map(NodeName::as_str)).join(", ")
 }
 
 /// The leader at `start`, and the first node that took over before `end`.
@@ -548,8 +505,8 @@ fn attach_log_lines(steps: &mut [Step], read_log: &dyn Fn(&str, u64, u64) -> Vec
             .iter()
             .find(is_on_same_node)
             .map(halfway);
-        let from = before.unwrap_or(0).max(time.saturating_sub(NEAR));
-        let to = after.unwrap_or(u64::MAX).min(time.saturating_add(NEAR));
-        steps[number].log = logs::choose(read_log(&node, from, to), time);
+        let around = read_log(&node, time.saturating_sub(NEAR), time.saturating_add(NEAR));
+        let nearest = before.unwrap_or(0)..=after.unwrap_or(u64::MAX);
+        steps[number].log = logs::choose(&around, &nearest, time);
     }
 }

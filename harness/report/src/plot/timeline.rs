@@ -372,11 +372,26 @@ fn fault_extent(axis: &Axis, number: usize) -> Extent {
     }
 }
 
+/// The extent of a fault's name: inside its bar if it fits, else to the right, else to the left.
+fn fault_label_extent(axis: &Axis, number: usize, band: &FaultSpan) -> Extent {
+    const PADDING: f64 = 6.0;
+    let Extent { from, to } = fault_extent(axis, number);
+    let needed = width(&band.label, 11.0) + PADDING;
+    let x = if from + needed <= to {
+        from + PADDING
+    } else if to + needed <= axis.sheet.width() {
+        to + PADDING
+    } else {
+        from - needed
+    };
+    axis.sheet.extent(x, &band.label)
+}
+
 /// The names of the faults above the rows, and how many lanes they take.
 fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Markup, usize) {
     let named = |number: usize, band: &FaultSpan| {
         let Extent { from, to } = fault_extent(axis, number);
-        let label = axis.sheet.extent(from + 6.0, &band.label);
+        let label = fault_label_extent(axis, number, band);
         Extent {
             from: from.min(label.from),
             to: to.max(label.to + 8.0),
@@ -395,7 +410,7 @@ fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Markup, usize) {
             @let y = lane[number] as f64 * FAULT_LANE_HEIGHT + 2.0;
             rect class="fault" x=(Px(from)) y=(Px(y)) width=(Px((to - from).max(3.0)))
                 height=(Px(FAULT_LANE_HEIGHT - 5.0)) rx="2" { title { (band.title) } }
-            @let x = axis.sheet.extent(from + 6.0, &band.label).from;
+            @let x = fault_label_extent(axis, number, band).from;
             text class="tick" x=(Px(x)) y=(Px(y + 12.0)) { (band.label) }
         }
     };

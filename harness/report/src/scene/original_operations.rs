@@ -19,6 +19,9 @@ use crate::words::phrase::Recorded;
 /// Notes about operations that were left out: without them the table would not add up.
 const OF_OTHERS: [&str; 4] = [SUMMED_UP, OVERWRITES, LATEST, JOINED];
 
+/// The note on an operation that sets or shows the whole value, whatever came before it.
+const EARLIER_LEFT_OUT: &str = "earlier operations are left out";
+
 /// A list is shown whole up to this many characters, which fit a table.
 const LIST_MAX: usize = 32;
 /// The most characters of an error in a note.
@@ -34,9 +37,9 @@ pub(super) struct OriginalOperations<'a> {
     drain_by_dequeue: HashMap<u64, u64>,
     /// The rank of each event in the counterexample's order, by the event's index.
     positions: HashMap<u64, Position>,
-    /// The updates that were recorded as failed, but would explain the violation if they took
-    /// effect.
-    pub(super) failed_updates: Vec<Recorded>,
+    /// The operations that the explanation names outside the counterexample: the one after which it
+    /// begins, and updates that were recorded as failed, but would explain the violation.
+    pub(super) outside: Vec<Recorded>,
 }
 
 impl<'a> OriginalOperations<'a> {
@@ -50,7 +53,7 @@ impl<'a> OriginalOperations<'a> {
         let shrunk = counterexample.operations.operations();
         let mut wanted_calls: HashSet<u64> = shrunk.iter().map(|op| op.call.index).collect();
 
-        // The explanation may blame further updates, which were reported as failed, so add those.
+        // The explanation may name further operations, so add those.
         let blamed_calls = blamed_call_indices(counterexample);
         wanted_calls.extend(&blamed_calls);
 
@@ -68,7 +71,12 @@ impl<'a> OriginalOperations<'a> {
 
         OriginalOperations {
             positions: positions_in_counterexample(counterexample, &events),
-            failed_updates: failed_operations(&blamed_calls, &originals),
+            outside: Vec::from_iter(
+                blamed_calls
+                    .iter()
+                    .filter_map(|call| originals.get(call))
+                    .cloned(),
+            ),
             events: events.iter().map(|event| (event.index, *event)).collect(),
             operations: originals,
             drain_by_dequeue,
@@ -151,7 +159,7 @@ impl<'a> OriginalOperations<'a> {
             notes.retain(|text| text == GIVEN || OF_OTHERS.contains(&text.as_str()));
             for note in &mut notes {
                 match (note.as_str(), &operation.input.value) {
-                    (GIVEN, _) => OVERWRITES.clone_into(note),
+                    (GIVEN | OVERWRITES, _) => EARLIER_LEFT_OUT.clone_into(note),
                     (JOINED, Some(sum)) => {
                         *note = format!("with additions not shown: {sum} in all");
                     }
@@ -173,16 +181,6 @@ fn call_times_differ(shrunk: &[Recorded], originals: &HashMap<u64, Recorded>) ->
         let original = originals.get(&operation.call.index);
         original.is_some_and(|original| original.call.time != operation.call.time)
     })
-}
-
-/// The operations of those `calls` that failed.
-fn failed_operations(calls: &HashSet<u64>, by_call: &HashMap<u64, Recorded>) -> Vec<Recorded> {
-    calls
-        .iter()
-        .filter_map(|index| by_call.get(index))
-        .filter(|operation| operation.outcome == Outcome::Failed)
-        .cloned()
-        .collect()
 }
 
 /// The nodes that an operation went through, as far as they are known.

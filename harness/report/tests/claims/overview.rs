@@ -205,6 +205,67 @@ fn the_story_has_the_last_fault_of_the_node_that_answered_wrongly() {
 }
 
 #[test]
+fn the_story_has_the_faults_in_effect_and_the_nodes_that_were_down() {
+    let operations = [
+        call(500, "n3", "write", json!(1), "ok"),
+        call(1_000, "n3", "write", json!(2), "ok"),
+        call(3_000, "n3", "read", json!(1), "ok"),
+        call(8_500, "n3", "write", json!(3), "ok"),
+    ];
+    let mut kill = fault(&json!({"do": "kill", "nodes": ["n2"]}), true);
+    kill.injection = 2;
+    let mut later = fault(&json!({"do": "pause", "nodes": ["n1"]}), true);
+    later.injection = 3;
+    later.requested_at.0 = 4_000 * MILLI;
+    let ([text, ..], _) = reports("register", &operations, &[n3_cut_off(), kill, later], None);
+    let story = text.split("Faults around it").next().unwrap();
+    for words in ["n3 cut off", "n2 killed", "read → 1, while n2 was down"] {
+        assert!(story.contains(words), "{words} is not in {text}");
+    }
+    assert!(!story.contains("paused"), "{text}");
+}
+
+#[test]
+fn the_story_says_which_nodes_agreed_in_their_last_reads() {
+    let mut operations = vec![
+        call(500, "n1", "write", json!(1), "ok"),
+        call(1_000, "n1", "write", json!(2), "ok"),
+        call(6_000, "n1", "read", json!(2), "ok"),
+        call(6_100, "n3", "read", json!(1), "ok"),
+        call(6_200, "n2", "read", json!(2), "ok"),
+    ];
+    let ([text, ..], _) = reports("register", &operations, &[], None);
+    assert!(text.contains("n1 and n2 agreed; n3 differed"), "{text}");
+
+    // Reads between updates may differ for good reasons.
+    operations.push(call(7_000, "n1", "write", json!(3), "ok"));
+    let ([text, ..], _) = reports("register", &operations, &[], None);
+    assert!(!text.contains("agreed"), "{text}");
+}
+
+#[test]
+fn a_pass_quotes_the_error_that_came_before_any_fault() {
+    let warnings = |first_error: u64| {
+        let mut operations = Vec::new();
+        for number in 0..80 {
+            let at = 20 + number * 40;
+            let is_refused = at > first_error && number % 3 == 0;
+            let end = if is_refused { "fail" } else { "ok" };
+            operations.push(call(at, "n3", "write", json!(number), end));
+        }
+        let (_, object) = reports("register", &operations, &[n3_cut_off()], Some(3_500));
+        object["coverage"]["warnings"].to_string()
+    };
+    let early = warnings(100);
+    assert!(
+        early.contains("Before the first fault, 16 of 50 calls"),
+        "{early}"
+    );
+    assert!(early.contains("ended with"), "{early}");
+    assert_eq!(warnings(2_000), "[]");
+}
+
+#[test]
 fn the_story_has_an_election_right_before_the_wrong_answer() {
     let operations = [
         call(1_000, "n3", "write", json!(1), "ok"),

@@ -145,11 +145,14 @@ fn step_sentence(step: &CycleStep, groups: &[Group], words: &Words<'_>) -> Strin
     match step.why {
         Precedence::Initial if words.anchor().is_some() => {
             format!(
-                "The value was {first} then, before it was {then}, and no operation had written it again."
+                "The value was {first} then, before it was {then}, and no operation had written \
+                 {first} again."
             )
         }
         Precedence::Initial => {
-            format!("The value was {first} at the start, and no operation had written it again.")
+            format!(
+                "The value was {first} at the start, and no operation had written {first} again."
+            )
         }
         Precedence::Swap(op) => {
             let like_it = match words.recorded(op).outcome {

@@ -36,10 +36,12 @@ pub(crate) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
     all.filter(is_output).collect()
 }
 
-/// The lines that a node wrote between two times. Older runs did not note when, and have none.
+/// The lines that a node wrote between two times, without those that log a probe of ours. Older
+/// runs did not note when, and have none.
 pub(super) fn lines(
     folder: &Path,
     files: &[LogFile],
+    plan: &Plan,
     node: &str,
     from: u64,
     to: u64,
@@ -61,14 +63,51 @@ pub(super) fn lines(
             lines.extend(lines_since(&folder.join(path), sizes, from).unwrap_or_default());
         }
     }
+    let probes = probe_paths(plan);
+    lines.retain(|line| !probes.iter().any(|path| names_path(&line.text, path)));
     lines
+}
+
+/// The paths at which a run asks the nodes about themselves. A placeholder stays in its braces.
+fn probe_paths(plan: &Plan) -> Vec<String> {
+    let Some(system) = plan.description() else {
+        return Vec::new();
+    };
+    let mut paths = Vec::new();
+    paths.extend(system.ready.map(|ready| ready.path));
+    paths.extend(system.leader.map(|leader| leader.path));
+    if let Some(replica) = system.replica {
+        paths.extend(replica.digest.map(|digest| digest.path));
+        paths.extend(replica.read.map(|read| read.path.to_string()));
+    }
+    paths
+}
+
+/// Whether a word of a log line is this path of a request, or an address with that path. Anything
+/// may stand for the placeholders of the path.
+fn names_path(line: &str, path: &str) -> bool {
+    let is_separator = |letter: char| letter.is_whitespace() || "\"',;()[]".contains(letter);
+    line.split(is_separator).any(|word| {
+        let word = word.split_once("://").map_or(word, |(_, rest)| rest);
+        let Some(start) = word.find('/') else {
+            return false;
+        };
+        let word = &word[start..];
+        match (path.split_once('{'), path.rsplit_once('}')) {
+            (Some((before, _)), Some((_, after))) => {
+                // A path that is only a placeholder would also fit the name of any file.
+                before.len() + after.len() > 1 && word.starts_with(before) && word.ends_with(after)
+            }
+            _ => word == path,
+        }
+    })
 }
 
 /// The rare log lines of each node, as moments of the run's story.
 pub(super) fn remarks(folder: &Path, files: &[LogFile], plan: &Plan) -> Vec<Moment> {
     let mut remarks = Vec::new();
     for node in plan.node_names() {
-        let mut all = lines(folder, files, node.as_str(), 0, u64::MAX);
+        let mut all = lines(folder, files, plan, node.as_str(), 0, u64::MAX);
         all.retain(|line| !is_stack_frame(&line.text));
         let mut counts: BTreeMap<String, usize> = BTreeMap::new();
         for line in &all {
@@ -146,6 +185,31 @@ mod tests {
         assert!(frames.into_iter().all(is_stack_frame));
         let remarks = ["panic: EOF", "raft.go:12: became leader (term 3)"];
         assert!(!remarks.into_iter().any(is_stack_frame));
+    }
+
+    #[test]
+    fn a_line_names_a_probe_only_by_its_whole_path() {
+        let cases = [
+            (
+                r#"127.0.0.1 - - "GET /health HTTP/1.1" 200"#,
+                "/health",
+                true,
+            ),
+            (
+                r#"{"url":"http://n1:80/health","status":200}"#,
+                "/health",
+                true,
+            ),
+            ("method=GET path=/health", "/health", true),
+            ("GET /k3?local=1 200", "/{key}?local=1", true),
+            ("GET /k3 200", "/{key}?local=1", false),
+            ("cannot open /data/health", "/health", false),
+            ("cannot open /data/log", "/{key}", false),
+            ("health is poor", "/health", false),
+        ];
+        for (line, path, expected) in cases {
+            assert_eq!(names_path(line, path), expected, "{path} in {line}");
+        }
     }
 
     #[test]

@@ -42,7 +42,7 @@ impl Check for Linearizability {
                     detailed.keys = limits.search_after_verdict(|budget| {
                         CheckedKeys::choose_simplest(
                             counterexample,
-                            detailed.headline_needs_context,
+                            &mut detailed.preface,
                             log,
                             file,
                             test_certainty,
@@ -51,7 +51,8 @@ impl Check for Linearizability {
                     });
                 }
 
-                explain_from_events(counterexample, &mut detailed.detail, file);
+                let anchor = detailed.preface.dropped_anchor;
+                explain_from_events(counterexample, anchor, &mut detailed.detail, file);
                 detailed
                     .keys
                     .name_other_illegal_keys(counterexample, &mut detailed.detail);
@@ -74,10 +75,24 @@ impl Check for Linearizability {
 
 /// Adds to a counterexample's explanation what only the file's events show: which answer was
 /// behind, and whether an update that was recorded as failed would explain it.
-fn explain_from_events(found: &mut Counterexample, detail: &mut Detail, file: &mut HistoryFile) {
+fn explain_from_events(
+    found: &mut Counterexample,
+    dropped_anchor: Option<u64>,
+    detail: &mut Detail,
+    file: &mut HistoryFile,
+) {
     let failed_updates = Denied::of(found, &file.history, file.initial.as_ref());
     let updates = failed_updates.iter().flat_map(|failed| &failed.updates);
-    let shown = [as_recorded(found, file), neighbours(found, &file.history)];
+    let anchor = file
+        .history
+        .called_at(dropped_anchor.as_slice())
+        .into_iter();
+    let anchor = Vec::from_iter(anchor.map(|number| file.history.operation(number)));
+    let shown = [
+        as_recorded(found, file),
+        neighbours(found, &file.history),
+        anchor,
+    ];
     file.recall(shown.iter().flatten().chain(updates));
 
     behind::sharpen(found, &file.recording.events);
@@ -85,6 +100,12 @@ fn explain_from_events(found: &mut Counterexample, detail: &mut Detail, file: &m
     // brief report keeps it.
     if found.explanation.is_plain() {
         detail.elaboration = Some(found.explanation.elaboration());
+    }
+    // The headline begins with the anchor, whose answer may be the wrong one, so it gets a row.
+    if let Some(anchor) = dropped_anchor
+        && !found.explanation.marked.is_empty()
+    {
+        found.explanation.marked.insert(0, anchor);
     }
     if let Some(failed_updates) = failed_updates {
         failed_updates.blame(found, &file.recording.events);

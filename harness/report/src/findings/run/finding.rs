@@ -45,7 +45,7 @@ impl Report<'_> {
     /// The signature shared by all violations of the same bug: the name of the broken property, or
     /// the cause of the first finding.
     pub fn signature(&self) -> Option<String> {
-        if self.counterexample().is_some() && self.failed_assertion().is_none() {
+        if self.is_about_an_answer() {
             return Some(property::name(self.property).to_owned());
         }
         Some(self.finding()?.cause.clone())
@@ -127,6 +127,11 @@ impl Report<'_> {
             .filter(|finding| finding.kind != FindingKind::Invariant)
     }
 
+    /// Whether a wrong answer gives the report its title, so that findings about nodes come second.
+    pub(crate) fn is_about_an_answer(&self) -> bool {
+        self.counterexample().is_some() && self.failed_assertion().is_none()
+    }
+
     /// Whether a broken invariant is the reason for the outcome.
     pub(crate) fn is_about_an_invariant(&self) -> bool {
         self.counterexample().is_none()
@@ -187,6 +192,14 @@ pub(crate) fn in_words(finding: &Finding) -> String {
     match finding.severity {
         Severity::Warning => format!("Warning: {}", finding.text),
         Severity::Violation | Severity::Broken => finding.text.clone(),
+    }
+}
+
+/// The log lines of a finding, unless it has only the one that its sentence quotes.
+pub(crate) fn further_lines(finding: &Finding) -> &[String] {
+    match &finding.lines[..] {
+        [only] if finding.text.contains(only.trim()) => &[],
+        lines => lines,
     }
 }
 

@@ -20,7 +20,7 @@ pub(super) fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) ->
         None => run_end.max(from),
     };
 
-    let name = phrase::printable(fault.name());
+    let name = phrase::printable(run.name_of(fault));
     let targets = fault.action.targets().names();
     FaultSpan {
         from,
@@ -33,7 +33,7 @@ pub(super) fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) ->
 
 /// Describes a fault in one line: its name, when it was active, and what it did.
 fn describe_fault(fault: &InjectionRecord, from: u64, to: u64, run: &RunFacts<'_>) -> String {
-    let name = phrase::printable(fault.name());
+    let name = phrase::printable(run.name_of(fault));
     let injection = run.injection_in_words(fault.injection);
 
     let time_format = phrase::Instants::telling_apart([]);

@@ -1,6 +1,10 @@
 //! The steps that led to a violation, and the lines of the nodes' output that they quote.
 
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
 use serde::Serialize;
+use testimony_engine::finding::without_numbers;
 
 use crate::words::phrase;
 
@@ -49,7 +53,8 @@ pub struct Step {
     pub text: String,
     /// The lines that the node logged around the time of the step.
     pub log: Vec<LogLine>,
-    /// The number of the injection that begins with this step.
+    /// The number of the injection that begins with this step, if the story has chosen it as a
+    /// likely cause, and not only because it was in effect.
     #[doc(hidden)]
     #[serde(skip)]
     pub injection: Option<u64>,
@@ -115,17 +120,59 @@ impl LogLine {
     }
 }
 
-/// Chooses the lines to quote: those with a keyword first, and then those nearest to `moment`.
-/// Returns them in the order in which they were written.
-pub(crate) fn choose(lines: Vec<LogLine>, moment: u64) -> Vec<LogLine> {
-    let mut lines = Vec::from_iter(lines.into_iter().enumerate());
-    lines.retain(|(_, line)| !line.text.is_empty());
-    lines.sort_by_cached_key(|(_, line)| {
+/// Chooses the lines to quote of those `around` a step, within the times `nearest` to it: those
+/// with a keyword first, and then those nearest to `moment`. Returns them in the order in which
+/// they were written.
+///
+/// A node that logs each request has such lines around every step, and they would read as the
+/// answer to the step's call. So a kind of line that recurs is quoted only if it has a keyword, and
+/// then once.
+pub(crate) fn choose(
+    around: &[LogLine],
+    nearest: &RangeInclusive<u64>,
+    moment: u64,
+) -> Vec<LogLine> {
+    let kinds = Vec::from_iter(around.iter().map(|line| without_numbers(&line.text)));
+    let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
+    for kind in &kinds {
+        *counts.entry(kind).or_default() += 1;
+    }
+
+    let mut candidates = Vec::new();
+    for (number, line) in around.iter().enumerate() {
         let text = line.text.to_lowercase();
         let is_plain = !KEYWORDS.iter().any(|word| text.contains(word));
-        (is_plain, line.time_ns.abs_diff(moment))
+        let is_routine = is_plain && counts[kinds[number].as_str()] > LINES_MAX;
+        if !text.is_empty() && !is_routine && nearest.contains(&line.time_ns) {
+            candidates.push((is_plain, line.time_ns.abs_diff(moment), number));
+        }
+    }
+    candidates.sort_unstable();
+
+    let mut chosen = Vec::from_iter(candidates.into_iter().map(|(.., number)| number));
+    let mut quoted_kinds = BTreeSet::new();
+    chosen.retain(|&number| {
+        let kind = kinds[number].as_str();
+        counts[kind] <= LINES_MAX || quoted_kinds.insert(kind)
     });
-    lines.truncate(LINES_MAX);
-    lines.sort_by_key(|(number, line)| (line.time_ns, *number));
-    lines.into_iter().map(|(_, line)| line).collect()
+    chosen.truncate(LINES_MAX);
+    chosen.sort_by_key(|&number| (around[number].time_ns, number));
+    Vec::from_iter(chosen.into_iter().map(|number| around[number].clone()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_that_recurs_is_quoted_only_with_a_keyword_and_then_once() {
+        let mut around = vec![LogLine::new(3, "snapshot saved")];
+        for time in 0..10 {
+            around.push(LogLine::new(time, &format!("GET /k{time} 200")));
+            around.push(LogLine::new(time, &format!("no quorum for entry {time}")));
+        }
+        let quoted = choose(&around, &(2..=8), 6);
+        let texts = Vec::from_iter(quoted.iter().map(|line| line.text.as_str()));
+        assert_eq!(texts, ["snapshot saved", "no quorum for entry 6"]);
+    }
 }

@@ -225,7 +225,10 @@ fn smallest_run(cause: &CauseEntry) -> Markup {
     html! {
         (run_links(&cause.smallest))
         @if let Some(lab) = &cause.lab { ", in the " (lab) " lab" }
-        @if !after_heading.is_empty() { ": " (after_heading) }
+        // Several lines are a node's output, which cannot be read once they run together.
+        @if after_heading.contains('\n') {
+            pre.log { (after_heading) }
+        } @else if !after_heading.is_empty() { ": " (after_heading) }
         @if let Some(drawn) = &cause.drawn { div.note { (drawn) } }
     }
 }

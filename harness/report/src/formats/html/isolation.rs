@@ -66,7 +66,13 @@ fn contradiction_section(
 ) -> Markup {
     let levels = names(&found.levels).join(" and ");
     let title = phrase::sentence(&format!("{preface}{} violates {levels}", found.name));
-    section(&title, &contradiction(found, recording, bands))
+    // The banner has the headline of the contradiction that decides the verdict.
+    let headline = phrase::sentence(&found.evidence.explanation.headline);
+    let content = html! {
+        @if !preface.is_empty() { p { b { (headline) } } }
+        (contradiction(found, recording, bands))
+    };
+    section(&title, &content)
 }
 
 fn contradiction(found: &Contradiction, recording: &Recording, bands: &[FaultSpan]) -> Markup {
@@ -74,7 +80,6 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[FaultSpa
     let has_real_time = recording.header.has_real_time();
     let draw = |sheet| dependencies(sheet, &scene, &found.dependencies, has_real_time);
     html! {
-        p { b { (scene.headline) } }
         @for sentence in &scene.sentences { p { (prose(sentence)) } }
         @if let Some(drawing) = Sheet::both(draw) {
             figure {

@@ -1,7 +1,7 @@
 //! The sections of a run's page.
 
 use maud::{Markup, html};
-use testimony_engine::{InjectionRecord, Nanos};
+use testimony_engine::{InjectionRecord, Nanos, NodeStatus, StatusSample};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
@@ -28,7 +28,7 @@ const INJECTIONS_MAX: usize = 400;
 pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Markup) -> Markup {
     let outcome = report.outcome();
     let coverage = coverage_sections(report, run);
-    let error_section = section("Errors", &errors(report));
+    let error_section = error_section(report);
     let analysis = analysis_sections(report, run, explorer);
 
     html! {
@@ -46,7 +46,9 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Marku
         (section("Run it again", &rerun_instructions(report, run)))
         (section("Operations", &html! { (operations(run)) (notes(report)) }))
         @if outcome != RunOutcome::Broken { (error_section) }
-        (section("Injections", &injections(run)))
+        @if run.summary.all_injections().planned > 0 || !run.injections.is_empty() {
+            (section("Injections", &injections(run)))
+        }
         (section("Plan", &plan(run)))
     }
 }
@@ -81,9 +83,10 @@ fn rerun_instructions(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
             (command(&debug_command))
         }
         @if run.spec.lab_kind().row().repeatable {
-            p.note { "Paths are relative to the run's folder." }
+            p.note { "Paths are relative to the run's folder, which has this page and the recording." }
+        } @else {
+            p.note { "The recording is in " code { (report.name) } "." }
         }
-        p.note { "The recording is in " code { (report.name) } "." }
     }
 }
 
@@ -147,28 +150,60 @@ fn roles_title_and_legend(
 
 /// Renders the section "Over time": plots of the faults, the nodes' roles, throughput and latency.
 fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
-    let plotter = TimePlotter {
-        run_end: report.end(),
-        faults: report.bands(),
-    };
-    let node_roles = run.roles();
+    let all_roles = run.roles();
     let statistics = report.figures();
     let calls = &statistics.samples.ended;
+
+    // A run may wait a minute for its replicas, which would squeeze all else into a strip.
+    let busy_until = last_activity(run, &all_roles, calls);
+    let is_cut = busy_until > 0 && report.end() / 2 > busy_until;
+    let end = if is_cut {
+        busy_until + busy_until / 10
+    } else {
+        report.end()
+    };
+    let node_roles = &all_roles[..all_roles.partition_point(|sample| sample.time.0 <= end)];
+    let plotter = TimePlotter {
+        run_end: end,
+        faults: run.bands(end),
+    };
 
     let calls_legend = outcome_legend(calls, &plotter.faults);
     let (roles_title, roles_legend) = roles_title_and_legend(run);
 
     let content = html! {
-        @if let Some(stopped) = run.stopped_early {
+        @if let Some(stopped) = report.early_stop_in_words() {
             p { "The first violation ended the run early: " (stopped) "." }
         }
-        @if calls.is_empty() { p.note { "Nothing was recorded that could be drawn." } }
+        @if calls.is_empty() { p.note { "No call was recorded." } }
+        @if is_cut {
+            p.note {
+                "The plots end after " (phrase::duration(end)) ". The run took "
+                (phrase::duration(report.end())) ", but had no further call, fault or change of roles."
+            }
+        }
         (plotter.plot("Faults", &[], &faults))
-        (plotter.plot(roles_title, roles_legend, &|frame| roles(frame, &node_roles)))
+        (plotter.plot(roles_title, roles_legend, &|frame| roles(frame, node_roles)))
         (plotter.plot("Throughput", &calls_legend, &|frame| throughput(frame, calls)))
         (plotter.plot("Latency", &calls_legend, &|frame| latency(frame, calls)))
     };
     section("Over time", &content)
+}
+
+/// When the last call ended, the last fault began or ended, or a node last changed its role.
+fn last_activity(run: &RunFacts<'_>, samples: &[StatusSample], calls: &[Sample]) -> u64 {
+    let mut last = calls.iter().map(|call| call.returned).max().unwrap_or(0);
+    for fault in run.injections {
+        last = last.max(fault.ended_at.unwrap_or(fault.requested_at).0);
+    }
+    let drawn = |status: &NodeStatus| (status.alive, status.role, status.term);
+    for pair in samples.windows(2) {
+        let before = pair[0].nodes.values().map(drawn);
+        if before.ne(pair[1].nodes.values().map(drawn)) {
+            last = last.max(pair[1].time.0);
+        }
+    }
+    last
 }
 
 /// Renders plots that share one time axis and show the same faults.
@@ -240,8 +275,12 @@ fn operations(run: &RunFacts<'_>) -> Markup {
     }
 }
 
-fn errors(report: &Report<'_>) -> Markup {
+/// Renders the table of errors, unless no operation has ended with one.
+fn error_section(report: &Report<'_>) -> Markup {
     let kinds = report.errors();
+    if kinds.is_empty() {
+        return html! {};
+    }
     let class = |column| {
         if matches!(column, 1 | 2) {
             "number"
@@ -249,22 +288,21 @@ fn errors(report: &Report<'_>) -> Markup {
             "words"
         }
     };
-    html! {
-        @if kinds.is_empty() { p { "No operation ended with an error." } } @else {
-            div.scroll tabindex="0" role="group" aria-label="Errors by kind" {
-                table {
-                    thead { tr { @for (column, head) in HEADS.iter().enumerate() {
-                        th class=(class(column)) { (phrase::sentence(head)) }
-                    } } }
-                    tbody { @for errors in &kinds { tr {
-                        @for (column, cell) in errors.row().iter().enumerate() {
-                            td class=(class(column)) { (cell) }
-                        }
-                    } } }
-                }
+    let table = html! {
+        div.scroll tabindex="0" role="group" aria-label="Errors by kind" {
+            table {
+                thead { tr { @for (column, head) in HEADS.iter().enumerate() {
+                    th class=(class(column)) { (phrase::sentence(head)) }
+                } } }
+                tbody { @for errors in &kinds { tr {
+                    @for (column, cell) in errors.row().iter().enumerate() {
+                        td class=(class(column)) { (cell) }
+                    }
+                } } }
             }
         }
-    }
+    };
+    section("Errors", &table)
 }
 
 /// Renders the table of injected faults, with notes on those that went wrong.
@@ -297,8 +335,8 @@ fn injection_table(records: &[&InjectionRecord], run: &RunFacts<'_>) -> Markup {
         "Ended",
         "Verified",
         "Healed",
-        "Note",
     ];
+    let has_notes = records.iter().any(|record| note_on(record, run).is_some());
     let time_columns = 2..=4;
 
     html! {
@@ -309,31 +347,34 @@ fn injection_table(records: &[&InjectionRecord], run: &RunFacts<'_>) -> Markup {
                     @for (column, heading) in headings.iter().enumerate() {
                         th.number[time_columns.contains(&column)] { (heading) }
                     }
+                    @if has_notes { th { "Note" } }
                 } }
-                tbody { @for record in records { (injection_row(record, run)) } }
+                tbody { @for record in records { (injection_row(record, run, has_notes)) } }
             }
         }
     }
 }
 
-fn injection_row(injection: &InjectionRecord, run: &RunFacts<'_>) -> Markup {
+fn note_on<'a>(injection: &'a InjectionRecord, run: &RunFacts<'_>) -> Option<&'a str> {
+    let purpose = run
+        .is_absence(injection)
+        .then_some("to leave a bare majority");
+    injection.note.as_deref().or(purpose)
+}
+
+fn injection_row(injection: &InjectionRecord, run: &RunFacts<'_>, has_notes: bool) -> Markup {
     let action = links::action(&injection.action.to_string(), run.plan.nodes as usize);
-    let note = match &injection.note {
-        Some(note) => note,
-        None if run.is_absence(injection) => "to leave a bare majority",
-        None => "",
-    };
     html! {
         tr {
             td.number { (injection.injection) }
-            th scope="row" { (phrase::printable(injection.name())) }
+            th scope="row" { (phrase::printable(run.name_of(injection))) }
             td.words { (phrase::printable(&action)) }
             td.number { (seconds_or_dash(Some(injection.requested_at))) }
             td.number { (seconds_or_dash(injection.started_at)) }
             td.number { (seconds_or_dash(injection.ended_at)) }
             td { (yes_or_no(injection.verified)) }
             td { (yes_or_no(injection.healed)) }
-            td.words { (prose(note)) }
+            @if has_notes { td.words { (prose(note_on(injection, run).unwrap_or_default())) } }
         }
     }
 }

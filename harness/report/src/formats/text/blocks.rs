@@ -282,6 +282,7 @@ fn print_active_faults(page: &mut Screen, scene: &Scene) {
 
 /// A line of heads, and one for each operation.
 pub(crate) fn lines(scene: &Scene) -> Vec<String> {
+    let has_notes = scene.operations.iter().any(|shown| shown.note.is_some());
     let heads = [
         "",
         "#",
@@ -290,7 +291,7 @@ pub(crate) fn lines(scene: &Scene) -> Vec<String> {
         "called",
         "returned",
         "node",
-        "",
+        if has_notes { "note" } else { "" },
     ];
     let mut rows = vec![heads.map(str::to_owned).to_vec()];
     rows.extend(scene.operations.iter().map(|shown| row(scene, shown)));

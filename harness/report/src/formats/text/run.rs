@@ -7,7 +7,7 @@ use crate::decision::outcome::RunOutcome;
 use crate::findings::errors::HEADS;
 use crate::findings::report::Report;
 use crate::findings::run::RunFacts;
-use crate::findings::run::finding::in_words;
+use crate::findings::run::finding::{further_lines, in_words};
 use crate::formats::text::blocks::{PROOF_MAX, Screen};
 use crate::formats::text::fitting::Rank;
 use crate::words::{phrase, table};
@@ -21,8 +21,7 @@ pub(super) fn print_findings(page: &mut Screen, report: &Report<'_>) {
         if report.is_covered_by_timeline(finding) {
             continue;
         }
-        let is_cause = report.counterexample().is_none() || report.failed_assertion().is_some();
-        if is_cause && report.finding() == Some(finding) {
+        if !report.is_about_an_answer() && report.finding() == Some(finding) {
             page.ranked(Rank::Claim).sentences(&in_words(finding));
             evidence(page, report, finding);
         } else {
@@ -37,7 +36,11 @@ pub(super) fn print_findings(page: &mut Screen, report: &Report<'_>) {
 fn evidence(page: &mut Screen, report: &Report<'_>, finding: &Finding) {
     // The sentence has the reason of an expected exit, and its stack trace would only distract.
     let is_expected = finding.kind == FindingKind::Crash && finding.severity == Severity::Warning;
-    let lines = if is_expected { &[] } else { &finding.lines[..] };
+    let lines = if is_expected {
+        &[]
+    } else {
+        further_lines(finding)
+    };
     for (number, line) in lines.iter().enumerate() {
         // Prefer the first and last lines: a log ends with the reason for a crash, and a backtrace
         // begins with it.
@@ -96,9 +99,8 @@ fn print_faults(page: &mut Screen, run: &RunFacts<'_>) {
 fn print_how_run_ended(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
     page.ranked(Rank::Coverage)
         .entry("end", &run.end_in_words());
-    if let Some(stopped) = run.stopped_early {
-        page.ranked(Rank::Coverage)
-            .entry("stopped", &stopped.to_string());
+    if let Some(stopped) = report.early_stop_in_words() {
+        page.ranked(Rank::Coverage).entry("stopped", &stopped);
     }
     if let Some(invariant) = report.invariant_in_words() {
         let is_already_printed = report.is_about_an_invariant();
