@@ -99,7 +99,7 @@ enum Task {
     /// Compare the cost of builds with an earlier commit: from an empty target folder, after an
     /// edit, and on any number of cores.
     ///
-    /// This takes half an hour on two cores. Run nothing else meanwhile.
+    /// ci/docs/building.md says how long this takes. Run nothing else meanwhile.
     BuildCost {
         /// The commit to compare with. Only against the default, release 0.1.4, do limits apply.
         #[arg(long, default_value = build_cost::BASELINE, value_name = "COMMIT")]

@@ -227,6 +227,7 @@ impl Hunter {
             version: goal.version.to_owned(),
             start: goal.start,
             seed: Some(tally.first_seed),
+            release: self.release()?,
             lab: tally.lab,
             seconds: tally.seconds.ceil(),
             cpu_seconds: tally.cpu_seconds,
@@ -236,6 +237,13 @@ impl Hunter {
             faults: tally.faults.values().sum(),
             findings,
         })
+    }
+
+    /// The release of the program that hunts, such as `0.1.6`.
+    fn release(&self) -> Result<String> {
+        let line = toolbox::stdout_of(&self.program, &["--version"])?;
+        let release = line.split_whitespace().nth(1);
+        Ok(release.context("`--version` names no release")?.to_owned())
     }
 
     /// Searches a system for bugs for `seconds`, by running the command `testimony hunt`. Retries

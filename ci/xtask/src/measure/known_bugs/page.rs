@@ -65,15 +65,16 @@ impl ResultsPage {
         let listed = self.bugs.len();
         let caveat = match self.unmeasured {
             0 => String::new(),
+            1 => "; 1 is unmeasured".to_owned(),
             unmeasured => format!("; {unmeasured} are unmeasured"),
         };
         format!("**{found} of {listed} listed bugs count**{caveat}.")
     }
 
     fn to_markdown(&self) -> String {
-        let bugs_head =
-            "bug | buggy → fixed | symptom | lab | runs to find | fixed version | counts";
-        let newest_head = "system | version | lab | judged runs | unjudged | findings | remark";
+        let bugs_head = "bug | buggy → fixed | symptom | Testimony | lab | runs to find | fixed version | counts";
+        let newest_head =
+            "system | version | Testimony | lab | judged runs | unjudged | findings | remark";
         let mut parts = vec![
             self.headline(),
             table(bugs_head, &self.bugs),
@@ -120,10 +121,14 @@ fn known_row(bug: &Bug, score: &Score, results: &Results) -> String {
         None => "unmeasured",
     };
     let first_attempt = results.hunt(&bug.buggy, 1);
+    let control = results.hunt(&bug.fixed, 1);
+    let mut releases = first_attempt.releases();
+    releases.extend(control.releases());
     row(&[
         link(bug),
         versions(bug),
         bug.symptom.clone(),
+        Vec::from_iter(releases).join(", "),
         first_attempt.lab().to_owned(),
         describe_attempts(score),
         describe_fixed_version(bug, score, results),
@@ -200,6 +205,7 @@ fn newest_row(title: &str, version: &str, hunt: &Hunt<'_>, remark: &str) -> Stri
     row(&[
         title.to_owned(),
         version.to_owned(),
+        Vec::from_iter(hunt.releases()).join(", "),
         hunt.lab().to_owned(),
         judged,
         hunt.sum(|leg| leg.unjudged).to_string(),

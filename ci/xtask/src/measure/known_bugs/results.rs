@@ -3,7 +3,7 @@
 //! Each line is one *leg*: a call of `testimony hunt`. A leg ends at a finding, and the next goes
 //! on with the next seed. So every failed run is kept, and a hunt can resume from its last finding.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::ErrorKind;
 
@@ -23,6 +23,8 @@ pub(super) struct Leg {
     /// draw their seeds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) seed: Option<u64>,
+    /// The release of Testimony that has hunted, or that was being prepared.
+    pub(super) release: String,
     pub(super) lab: String,
     pub(super) seconds: f64,
     /// The processor time, which only a comparison on one machine needs.
@@ -166,6 +168,10 @@ impl Hunt<'_> {
 
     pub(super) fn lab(&self) -> &str {
         self.legs.last().map_or("", |leg| &leg.lab)
+    }
+
+    pub(super) fn releases(&self) -> BTreeSet<&str> {
+        self.legs.iter().map(|leg| leg.release.as_str()).collect()
     }
 
     pub(super) fn findings(&self) -> impl Iterator<Item = &Finding> {
