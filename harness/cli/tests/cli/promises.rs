@@ -75,6 +75,9 @@ fn two_keys_break_a_promise_that_each_keeps() {
             .exits_with(2)
             .complains(&[complaint]);
     }
+    typed(at, "run --lab sim --promise eventual")
+        .exits_with(2)
+        .complains(&["pass --workload register"]);
 }
 
 #[test]

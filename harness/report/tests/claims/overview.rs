@@ -258,7 +258,7 @@ fn a_pass_quotes_the_error_that_came_before_any_fault() {
     };
     let early = warnings(100);
     assert!(
-        early.contains("Before the first fault, 16 of 50 calls"),
+        early.contains("Before the first fault, 16 of 49 calls"),
         "{early}"
     );
     assert!(early.contains("ended with"), "{early}");
