@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::faults::{Faults, reaches, removes};
-use super::output::{gist, is_panic, printable, reason, without_numbers};
+use super::output::{gist, is_panic, is_request_line, printable, reason, without_numbers};
 use super::record::{Finding, FindingKind, Symptom, listed};
 use super::rules::{ExpectedExit, FindingRules};
 use crate::cluster::node::NodeName;
@@ -334,7 +334,7 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
         let lines = log
             .lines()
             .map(str::trim_end)
-            .filter(|line| !line.is_empty());
+            .filter(|line| !line.is_empty() && !is_request_line(line));
         Ended {
             time: Nanos::ZERO,
             node: node.clone(),
@@ -360,7 +360,7 @@ fn sentence(nodes: &[NodeName], exits: &[&Ended]) -> String {
     match (common_reason(exits), first.exit) {
         (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit})."),
         (Some(reason), None) => format!("{ended}: {reason}."),
-        (None, Some(exit)) => format!("{ended} with {exit} and said nothing on standard error."),
+        (None, Some(exit)) => format!("{ended} with {exit} and logged no reason."),
         (None, None) => format!("{ended}."),
     }
 }

@@ -48,6 +48,9 @@ pub(super) struct Tail {
     /// The latest panic with the line after it. A stack trace pushes both out of the last lines.
     panic: Option<LoggedPanic>,
     go_crash: GoCrash,
+    /// When the last line was kept, and whether the node has served a request since.
+    last_line_at: Nanos,
+    has_served_since: bool,
     /// When the node last logged each of the texts that can explain an exit.
     exit_texts: BTreeMap<String, Nanos>,
 }
@@ -66,6 +69,12 @@ impl Tail {
         if line.is_empty() {
             return None;
         }
+        // A server that logs each request would push its last words out of the tail.
+        self.has_served_since = is_request_line(&line);
+        if self.has_served_since {
+            return None;
+        }
+        self.last_line_at = now;
         if stream == Stream::Stderr {
             self.go_crash.push(&line);
         }
@@ -118,6 +127,10 @@ impl Tail {
     /// The last lines of standard output, then those of standard error, or the beginning of a crash
     /// of Go in their place. A panic from `since` or later comes first if it is not among them.
     pub(super) fn last_lines(&self, since: Nanos) -> Vec<String> {
+        // Old lines after which the node went on serving do not say why it ended.
+        if self.has_served_since && self.last_line_at < since {
+            return Vec::new();
+        }
         let stderr = match self.go_crash.beginning() {
             Some(beginning) => Vec::from_iter(beginning),
             None => Vec::from_iter(&self.stderr),
@@ -142,6 +155,29 @@ pub(super) fn is_panic(line: &str) -> bool {
         || line.starts_with("Exception in thread ")
         || (line.contains("Assertion `") && line.ends_with("failed."))
         || PANICS.iter().any(|words| line.contains(words))
+}
+
+/// Whether a line only records an HTTP request, as a server's access log does: it has a method and
+/// a path, and no word of trouble.
+#[doc(hidden)]
+pub fn is_request_line(line: &str) -> bool {
+    const METHODS: [&str; 6] = ["GET", "PUT", "POST", "DELETE", "HEAD", "PATCH"];
+    const TROUBLE: [&str; 7] = [
+        "err",
+        "fatal",
+        "panic",
+        "warn",
+        "fail",
+        "exception",
+        "assert",
+    ];
+
+    let words = || line.split(|letter: char| letter.is_whitespace() || "\"'=,:[]".contains(letter));
+    if !words().any(|word| METHODS.contains(&word)) || !words().any(|word| word.starts_with('/')) {
+        return false;
+    }
+    let line = line.to_lowercase();
+    !TROUBLE.iter().any(|word| line.contains(word))
 }
 
 /// Whether the line begins a panic of Go or Rust. Both print the reason before the stack trace.
@@ -272,6 +308,23 @@ mod tests {
         assert_eq!(reason(&last_lines(&abort)).unwrap(), "SIGABRT: abort");
         let asserted = last_lines(&format!("log.c:3: Assertion failed\n{abort}"));
         assert_eq!(reason(&asserted).unwrap(), "log.c:3: Assertion failed");
+    }
+
+    #[test]
+    fn lines_of_requests_neither_hide_the_last_words_nor_stand_for_them() {
+        let requests = "12:00:01 127.0.0.1:5578 \"GET /health\" 200 5µs\n".repeat(20);
+        let lines = last_lines(&format!("FATAL checksum mismatch\n{requests}"));
+        assert_eq!(lines, ["FATAL checksum mismatch"]);
+        assert!(!is_request_line("PUT /kv/a failed: the disk is full"));
+        assert!(is_request_line(
+            r#"{"method":"PUT","url":"http://n1/kv/a"}"#
+        ));
+
+        let mut tail = Tail::default();
+        tail.push(Nanos(1), Stream::Stderr, "listening");
+        assert_eq!(tail.last_lines(Nanos(5)), ["listening"]);
+        tail.push(Nanos(9), Stream::Stdout, "GET /kv/a 200");
+        assert!(tail.last_lines(Nanos(5)).is_empty());
     }
 
     #[test]

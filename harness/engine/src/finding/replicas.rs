@@ -381,13 +381,20 @@ fn divergence_finding(now: Nanos, states: &States, when: &str) -> Finding {
     let odd = groups[1..].concat();
     let odd_state = &states[&odd[0]];
     let usual_state = &states[&most[0]];
+    let mut differences = Vec::new();
+    for group in &groups[1..] {
+        differences.push(states[&group[0]].difference(&group[0], usual_state));
+    }
     let mut text = format!(
         "{} differed from {} {when}: {}, and {}.",
         listed(&odd),
         listed(most),
-        odd_state.difference(&odd[0], usual_state),
+        differences.join(", "),
         usual_state.difference(&most[0], odd_state)
     );
+    if most.len() == 1 && groups.len() > 2 {
+        text += " No two agreed.";
+    }
     for group in groups.iter().filter(|group| group.len() > 1) {
         text += &format!(" {} agreed.", listed(group));
     }

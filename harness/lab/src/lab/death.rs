@@ -189,7 +189,7 @@ mod tests {
             told,
             [
                 "n2 and n3 ended by themselves: KeyError: ... (exit code 1).",
-                "n1 ended by itself with exit code 1 and said nothing on standard error."
+                "n1 ended by itself with exit code 1 and logged no reason."
             ]
         );
         let one = Death::in_sentences(&deaths[..1]);

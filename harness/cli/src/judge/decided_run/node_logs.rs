@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-use testimony_engine::finding::without_numbers;
+use testimony_engine::finding::{is_request_line, without_numbers};
 use testimony_engine::{Happening, Moment, Nanos, OutputSizes, Plan};
 use testimony_report::{LogFile, LogLine};
 
@@ -36,8 +36,8 @@ pub(crate) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
     all.filter(is_output).collect()
 }
 
-/// The lines that a node wrote between two times, without those that log a probe of ours. Older
-/// runs did not note when, and have none.
+/// The lines that a node wrote between two times, without those that only log a request, or a
+/// probe of ours. Older runs did not note when, and have none.
 pub(super) fn lines(
     folder: &Path,
     files: &[LogFile],
@@ -63,6 +63,7 @@ pub(super) fn lines(
             lines.extend(lines_since(&folder.join(path), sizes, from).unwrap_or_default());
         }
     }
+    lines.retain(|line| !is_request_line(&line.text));
     let probes = probe_paths(plan);
     lines.retain(|line| !probes.iter().any(|path| names_path(&line.text, path)));
     lines
