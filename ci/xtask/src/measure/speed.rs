@@ -51,6 +51,12 @@ const MILLION: &[usize] = &[1_000_000];
 const GROWTH: &[usize] = &[100_000, 1_000_000];
 
 const SERIES: &[Series] = &[
+    series("linearizable", stores::map, &[100, 1_000_000, 10_000_000]),
+    series(
+        "linearizable, violated",
+        |size| stores::with_stale_read(stores::map(size)),
+        MILLION,
+    ),
     series("eventual", stores::growing_set, MILLION),
     series("streams", stores::streams, MILLION),
     series("watches", stores::watches, MILLION),

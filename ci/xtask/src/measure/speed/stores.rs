@@ -59,6 +59,23 @@ fn read(key: usize, value: Option<usize>) -> Exchange {
     )
 }
 
+/// A linearizable map of 100 keys, half of whose calls write a unique value.
+pub(super) fn map(calls: usize) -> Generated {
+    let mut values = [None; 100];
+    let load = Load {
+        unknown: 0.0,
+        ..usual_load(calls)
+    };
+    Generated::record(r#""model":"kv""#, load, &mut |turn| {
+        let key = turn.rng.random_range(0..values.len());
+        if turn.rng.random_bool(0.5) {
+            return read(key, values[key]);
+        }
+        values[key] = Some(turn.now);
+        write(key, turn.now)
+    })
+}
+
 /// A set that gets a new element from each call, and three final reads.
 pub(super) fn growing_set(calls: usize) -> Generated {
     let mut elements = Vec::new();
