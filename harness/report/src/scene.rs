@@ -503,7 +503,12 @@ fn faults_around(operations: &[Shown], faults: &[FaultSpan]) -> Vec<FaultSpan> {
     let active =
         |band: &&FaultSpan| band.from <= last && band.to.saturating_add(AFTERMATH) >= first;
     let mut around: Vec<FaultSpan> = faults.iter().filter(active).cloned().collect();
-    around.sort_by_key(|band| (last.saturating_sub(band.to), band.from));
+    // An update may be lost soon after it was made, and missed only much later. So of many faults,
+    // keep those that are nearest to either end.
+    around.sort_by_key(|band| {
+        let after_first = band.from.saturating_sub(first);
+        (last.saturating_sub(band.to).min(after_first), band.from)
+    });
     around.truncate(FAULTS_MAX);
     around.sort_by_key(|band| band.from);
     around

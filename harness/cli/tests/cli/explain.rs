@@ -30,6 +30,36 @@ fn lines(model: &str, events: &[(u64, &str, &str, &str)]) -> String {
     file
 }
 
+#[test]
+fn the_read_with_which_a_headline_begins_has_a_row() {
+    let mut events = Vec::new();
+    for value in [r#","key":"k","value":"a""#, r#","key":"k","value":"b""#].repeat(3) {
+        events.extend([(0, "invoke", "append", value), (0, "ok", "append", value)]);
+    }
+    let key = r#","key":"k""#;
+    for process in 1..5 {
+        events.extend([
+            (process, "invoke", "remove", key),
+            (process, "info", "remove", key),
+        ]);
+    }
+    for answer in [
+        r#","key":"k","value":null"#,
+        r#","key":"k","value":"ababab""#,
+    ] {
+        events.extend([(5, "invoke", "read", key), (5, "ok", "read", answer)]);
+    }
+    let said = run_on(&["check"], "h.jsonl", &lines("kv", &events), 1).stdout;
+    has(
+        &said,
+        &[
+            "After p5 read k=null",
+            "read k → null",
+            "read k → \"ababab\"",
+        ],
+    );
+}
+
 const UNSORTED_ROWS: &str = "\
 client,op,key,value,start_ms,end_ms,status
 carol,get,x,1,50,60,ok

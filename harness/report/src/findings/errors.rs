@@ -139,14 +139,19 @@ impl Errors {
         let commonest = all.first()?;
         let incomplete: u64 = all.iter().map(|kind| kind.failed + kind.unknown).sum();
         let count = commonest.failed + commonest.unknown;
-        (count >= MANY && count * 2 >= incomplete).then(|| {
-            format!(
-                "{} of the {} that did not complete ended with {}.",
-                phrase::count(count),
-                phrase::counted(incomplete, "call"),
-                commonest.in_words()
-            )
-        })
+        if count < MANY || count * 2 < incomplete {
+            return None;
+        }
+        let calls = phrase::counted(incomplete, "call");
+        let share = if count == incomplete {
+            format!("All {calls}")
+        } else {
+            format!("{} of the {calls}", phrase::count(count))
+        };
+        Some(format!(
+            "{share} that did not complete ended with {}.",
+            commonest.in_words()
+        ))
     }
 
     pub(crate) fn row(&self) -> [String; 5] {

@@ -79,6 +79,13 @@ impl Report<'_> {
                 "One order of the commits explains every answer at this level."
             }
             _ if self.run.is_none() => "One order of the operations explains every answer.",
+            _ if self
+                .run
+                .as_ref()
+                .is_some_and(|run| run.injections.is_empty()) =>
+            {
+                "One order of the operations explains every answer. The run had no faults."
+            }
             _ => {
                 "One order of the operations explains every answer, and the run had enough \
                  operations and faults to count."

@@ -149,10 +149,11 @@ impl Report<'_> {
         let mut said = Vec::from_iter(causes.iter().map(|gap| gap.reason.to_string()));
         // A crash, a stall or a failure of the user's own test explains skipped faults and missing
         // reads, and advice on those would mislead.
-        let is_explained = run
-            .found(FindingKind::Crash)
-            .or(run.found(FindingKind::Stall))
-            .is_some()
+        let is_stall = |finding: &Finding| {
+            finding.kind == FindingKind::Stall && finding.severity != Severity::Warning
+        };
+        let is_explained = run.found(FindingKind::Crash).is_some()
+            || run.findings.iter().any(is_stall)
             || run.findings.iter().any(|finding| finding.kind.is_own());
         if run.summary.completed() == 0 && !is_explained {
             let kinds = Vec::from_iter(self.errors().iter().map(Errors::in_words)).join("; ");
@@ -184,13 +185,12 @@ impl Report<'_> {
 
     /// The advice on a finding. That on a stall first quotes the error that most calls got.
     pub(crate) fn advice_on(&self, found: &Finding) -> Option<String> {
-        let advice = finding::advice_on(found)?;
-        if found.kind == FindingKind::Stall
-            && let Some(error) = Errors::quote_commonest(&self.errors())
-        {
-            return Some(format!("{error} {advice}"));
+        let mut sentences = Vec::new();
+        if found.kind == FindingKind::Stall && found.severity != Severity::Warning {
+            sentences.extend(Errors::quote_commonest(&self.errors()));
         }
-        Some(advice.to_owned())
+        sentences.extend(finding::advice_on(found).map(str::to_owned));
+        (!sentences.is_empty()).then(|| sentences.join(" "))
     }
 
     /// When and by which event a violation has ended the run early, if one has.

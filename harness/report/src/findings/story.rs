@@ -125,7 +125,7 @@ impl Report<'_> {
             Some(Sentence::new(
                 stall.time.0,
                 Weight::Needed,
-                format!("{node} was last {words}"),
+                format!("{node} last reported that it was {words}"),
             ))
         };
         run.plan

@@ -404,7 +404,7 @@ fn error_warning(run: &RunFacts<'_>, figures: &Figures) -> Option<String> {
         None => "Without any fault",
     };
     Some(format!(
-        "{when}, {} of {} did not complete. In the whole run, {error}",
+        "{when}, {} of {} did not complete. {error}",
         count(incomplete),
         counted(calls, "call")
     ))

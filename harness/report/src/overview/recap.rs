@@ -41,7 +41,7 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         return Vec::new();
     };
     let Some(answers) = ContradictingAnswers::find(report) else {
-        return story_of_finding(report).unwrap_or_default();
+        return story_of_finding(report, read_log).unwrap_or_default();
     };
     let node_roles = run.roles();
     let leaders = reigns(&node_roles);
@@ -50,7 +50,8 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     let main_fault = answers.choose_main_fault(run, &leaders);
     let start = answers.timeline_start(run, main_fault);
     let mut steps = answers.cluster_steps(run, &leaders, main_fault, start);
-    let times = Vec::from_iter(answers.steps.iter().map(|step| step.time_ns));
+    let mut times = Vec::from_iter(answers.steps.iter().map(|step| step.time_ns));
+    times.extend(main_fault.map(|fault| fault_span(run, fault).from));
     steps.extend(steps_of_faults_in_effect(run, &times, &steps));
     steps.extend(answers.into_steps(run));
 
@@ -225,8 +226,11 @@ fn drop_startup_log(steps: &mut [Step], reigns: &[Reign<'_>], start: u64) {
 }
 
 /// The steps to the first finding: the last fault on its nodes, or else the last one that was still
-/// at work, and the others in effect. They quote no logs, because the finding has its own lines.
-fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
+/// at work, and the others in effect. They quote no logs if the finding has lines of its own.
+fn story_of_finding(
+    report: &Report<'_>,
+    read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>,
+) -> Option<Vec<Step>> {
     let run = report.run.as_ref()?;
     let finding = report.finding()?;
     let time = finding.time.0;
@@ -234,10 +238,12 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
         let mut nodes = finding.nodes.iter();
         nodes.any(|node| hits(fault, node.as_str(), run.plan.nodes))
     };
+    // These are noticed only after a long wait, so any fault before them may matter.
+    let is_noticed_late = matches!(finding.kind, FindingKind::Divergence | FindingKind::Stall);
     let earlier = run.injections.iter().filter(|fault| {
         let Span { from, to } = fault_span(run, fault);
         let is_at_work = to.saturating_add(AFTERMATH) >= time;
-        fault.verified && from <= time && (is_at_work || is_on_its_node(fault))
+        fault.verified && from <= time && (is_noticed_late || is_at_work || is_on_its_node(fault))
     });
     let mut steps = Vec::new();
     let by_relevance = |fault: &&InjectionRecord| (is_on_its_node(fault), fault.requested_at);
@@ -247,12 +253,14 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
     }
     steps.extend(steps_of_faults_in_effect(run, &[time], &steps));
 
-    // A replica that fell behind at its first fault is noticed only at the end, so the last fault
-    // alone would look like the cause.
-    let on_its_nodes = Vec::from_iter(earlier.filter(|fault| is_on_its_node(fault)));
-    if matches!(finding.kind, FindingKind::Divergence | FindingKind::Stall)
-        && on_its_nodes.len() > 1
-        && let Some(first) = on_its_nodes.iter().min_by_key(|fault| fault.requested_at)
+    // A replica may have fallen behind at the first fault, and the last one alone would look like
+    // the cause.
+    let mut suspects = Vec::from_iter(earlier);
+    let has_hit_its_node = suspects.iter().any(|fault| is_on_its_node(fault));
+    suspects.retain(|fault| !has_hit_its_node || is_on_its_node(fault));
+    if is_noticed_late
+        && suspects.len() > 1
+        && let Some(first) = suspects.iter().min_by_key(|fault| fault.requested_at)
     {
         let mut first_steps = fault_steps(run, first, None, time);
         let is_one_of_them = |told: &Step| {
@@ -261,8 +269,8 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
         };
         steps.retain(|told| !is_one_of_them(told));
         let start = &mut first_steps[0];
-        start.text += &format!(", the first of {} faults", on_its_nodes.len());
-        if let [node] = &finding.nodes[..] {
+        start.text += &format!(", the first of {} faults", suspects.len());
+        if has_hit_its_node && let [node] = &finding.nodes[..] {
             start.text += &phrase::printable(&format!(" on {node}"));
         }
         start.injection = None;
@@ -270,10 +278,22 @@ fn story_of_finding(report: &Report<'_>) -> Option<Vec<Step>> {
     }
 
     steps.extend(report.held_thread_step());
-    if steps.is_empty() {
+    let mut last = finding_step(run, finding);
+    if is_noticed_late && let Some(node) = &last.node {
+        // What a node logs at its start says nothing about a later symptom.
+        let mut samples = run.status.iter();
+        let first_answer = samples.find(|sample| {
+            let mut nodes = sample.nodes.iter();
+            nodes.any(|(name, status)| name.as_str() == node && status.alive)
+        });
+        let served_from = first_answer.map_or(0, |sample| sample.time.0 + 1);
+        last.log = logs::choose(&read_log(node, served_from, time), &(0..=time), time);
+    }
+    if steps.is_empty() && last.log.is_empty() {
         return None;
     }
-    steps.push(finding_step(run, finding));
+    last.is_aside = steps.is_empty();
+    steps.push(last);
     // A restart is verified after the node has run for a while, and may have crashed already.
     steps.retain(|step| step.time_ns <= time);
     steps.sort_by_key(|step| step.time_ns);

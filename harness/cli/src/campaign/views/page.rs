@@ -112,16 +112,19 @@ impl Review<'_> {
         let mut covered = self.run_rows();
         covered.extend(self.covered_rows());
         page.tables.push(property_table(self.results));
-        page.tables
-            .push(row_table("Never covered", self.uncovered_rows()));
+        // A hunt that stopped early claims no coverage, and would list nearly everything as missed.
+        let claims_coverage = !self.has_stopped_at_finding();
+        if claims_coverage {
+            page.tables
+                .push(row_table("Never covered", self.uncovered_rows()));
+        }
         page.tables.push(row_table("Covered", covered));
 
         if let Some(reach) = &self.reach {
             page.sentences
                 .push(start_in_words(reach, self.results.seconds));
             page.availability = reach.activity.served_percent();
-            // A hunt that stopped early claims no coverage, and its table would be full of zeros.
-            if !self.has_stopped_at_finding() {
+            if claims_coverage {
                 page.tables.push(pair_table(reach));
             }
             page.tables.push(setting_table(reach));

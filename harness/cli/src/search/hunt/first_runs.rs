@@ -422,8 +422,9 @@ fn describe_activity(setup: &HuntSetup<'_>, purpose: FirstRun) -> String {
         FirstRun::WithoutFaults => "trying the full rate without faults".to_owned(),
         FirstRun::Sample => "preparing the search for races".to_owned(),
         FirstRun::RealTime => format!("trying real time, in the {} lab", setup.lab),
-        FirstRun::Failover | FirstRun::LongFailover => {
+        FirstRun::Failover => {
             "measuring how long the cluster takes to replace its leader".to_owned()
         }
+        FirstRun::LongFailover => "no other node took over; waiting longer for one".to_owned(),
     }
 }

@@ -51,6 +51,10 @@ impl Report<'_> {
         let mut text = overtaking.in_words();
         let holds = self.holds_before_finding().len();
         if holds > 1 {
+            // Unless one wrong answer has overtaken another, any hold is as likely as this one.
+            if overtaking.evidence() < 2 {
+                return None;
+            }
             // Shrinking has singled out no hold, so it may have been cut short.
             text += &format!(" (the likeliest of {holds} holds, but the finding may need none)");
         }

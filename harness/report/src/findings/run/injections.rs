@@ -40,10 +40,14 @@ fn describe_fault(fault: &InjectionRecord, from: u64, to: u64, run: &RunFacts<'_
     let start = time_format.say(from);
     let end = time_format.say(to);
 
-    let caveat = if fault.verified { "" } else { ", not verified" };
+    let when = if fault.verified {
+        format!("{start} to {end} s")
+    } else {
+        format!("requested at {start} s, not verified")
+    };
     let node_count = run.plan.nodes as usize;
     let action = phrase::printable(&links::action(&fault.action.to_string(), node_count));
-    format!("{name} ({injection}), {start} to {end} s{caveat}: {action}")
+    format!("{name} ({injection}), {when}: {action}")
 }
 
 /// Describes a non-empty group of fault injections that went wrong for the same reason, for

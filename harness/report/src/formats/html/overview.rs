@@ -48,8 +48,13 @@ pub(super) fn files(run: &RunFacts<'_>) -> Markup {
 }
 
 pub(super) fn coverage(coverage: &Coverage) -> Markup {
+    // A routine row has nothing to say, such as that no fault hit the leader in a run without any.
+    let rows = Vec::from_iter(coverage.lines.iter().filter(|row| !row.is_routine));
+    if rows.is_empty() {
+        return html! {};
+    }
     let lines = html! {
-        @for row in &coverage.lines {
+        @for row in rows {
             p { strong { (phrase::sentence(row.label)) ": " } (prose(&row.text)) "." }
         }
     };

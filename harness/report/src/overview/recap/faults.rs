@@ -69,9 +69,14 @@ fn is_in_effect(run: &RunFacts<'_>, fault: &InjectionRecord, time: u64) -> bool 
 pub(super) fn down_in_words(run: &RunFacts<'_>, time: u64, subjects: &[&str]) -> String {
     let mut down = BTreeSet::new();
     for fault in run.injections {
-        let has_struck = fault.started_at.is_some_and(|start| start.0 <= time);
-        if fault.action.restarts() && has_struck && is_in_effect(run, fault, time) {
-            down.extend(fault.action.lives());
+        if fault.action.restarts()
+            && is_in_effect(run, fault, time)
+            && let Some(start) = fault.started_at
+            && start.0 <= time
+        {
+            // A restart is verified only after the node has run for a while.
+            let nodes = fault.action.lives().into_iter();
+            down.extend(nodes.filter(|node| answers(run, node, start.0, time) != Some(true)));
         }
     }
     for exit in run.exits {
@@ -84,14 +89,17 @@ pub(super) fn down_in_words(run: &RunFacts<'_>, time: u64, subjects: &[&str]) ->
             && finding.severity != Severity::Warning
             && finding.time.0 < time
         {
-            // The other nodes of a finding crashed later, at times that it does not keep.
-            let is_silent = |node: &&NodeName| is_silent_at(run, node, time);
-            down.extend(finding.nodes.iter().filter(is_silent));
+            // A finding of several nodes keeps only the time at which the first has crashed.
+            let has_crashed_by_then = finding.nodes.len() == 1;
+            for node in &finding.nodes {
+                if !answers(run, node, finding.time.0, time).unwrap_or(!has_crashed_by_then) {
+                    down.insert(node);
+                }
+            }
         }
     }
 
-    // A restart is verified only after the node has run for a while.
-    down.retain(|node| !subjects.contains(&node.as_str()) && !answers_at(run, node, time));
+    down.retain(|node| !subjects.contains(&node.as_str()));
     let down = Vec::from_iter(down.into_iter().cloned());
     match down.len() {
         0 => String::new(),
@@ -100,18 +108,12 @@ pub(super) fn down_in_words(run: &RunFacts<'_>, time: u64, subjects: &[&str]) ->
     }
 }
 
-/// Whether the node gave no status in the last sample before `time`.
-fn is_silent_at(run: &RunFacts<'_>, node: &NodeName, time: u64) -> bool {
-    let sample = run.status.iter().rfind(|sample| sample.time.0 <= time);
-    let status = sample.and_then(|sample| sample.nodes.get(node));
-    status.is_some_and(|status| !status.alive)
-}
-
-/// Whether the node gave a status in the first sample from `time` on, and so may have been back.
-fn answers_at(run: &RunFacts<'_>, node: &NodeName, time: u64) -> bool {
-    let sample = run.status.iter().find(|sample| sample.time.0 >= time);
-    let status = sample.and_then(|sample| sample.nodes.get(node));
-    status.is_some_and(|status| status.alive)
+/// Whether the node gave a status in the last sample between the times `since` and `until`, if it
+/// was asked for one then.
+fn answers(run: &RunFacts<'_>, node: &NodeName, since: u64, until: u64) -> Option<bool> {
+    let sample = run.status.iter().rfind(|sample| sample.time.0 <= until)?;
+    let status = sample.nodes.get(node)?;
+    (sample.time.0 > since).then_some(status.alive)
 }
 
 /// Builds the timeline's steps for one fault up to the time `until`: its start, its heal, and the
