@@ -43,7 +43,7 @@ pub use overview::abridger::Abridger;
 pub use overview::harm::HarmKind;
 pub use overview::recap;
 pub use scene::nemesis::healed_at;
-pub use scene::surroundings::neighbours;
+pub use scene::surroundings::{key_history, neighbours};
 pub use words::advice::{left_out, not_checked};
 pub use words::phrase::counted;
 
