@@ -135,6 +135,7 @@ impl Review<'_> {
 fn start_in_words(reach: &Reach, seconds: f64) -> String {
     let to_the_minute = reach.facts.started.chars().take("2000-01-01T00:00".len());
     let started = String::from_iter(to_the_minute).replace('T', " at ");
+    let seconds = seconds.max(1.0);
     let mut words = format!("the hunt began on {started} UTC and ran for {seconds:.0} s");
     words.extend(
         reach
@@ -356,7 +357,7 @@ fn faults_in_words(finding: &Group) -> Option<String> {
             join_with_commas(&suspects)
         )
     } else {
-        format!("Its run had {names}; shrinking tells which faults it needs.")
+        format!("Its smallest run had {names}; shrinking tells which faults it needs.")
     })
 }
 
