@@ -272,7 +272,8 @@ script.calls = [
         assert!(text_of(at, "runs/latest/rate.json").contains("\"interval\""));
         let unchanged = typed(at, "confirm runs/latest --fixed --jobs 1").exits_with(1);
         unchanged.says(&["VIOLATION", "NOT FIXED 6 of 6 runs failed before"]);
-        assert_eq!(fs::read_dir(at.join("runs")).expect("the runs").count(), 3);
+        // Two runs, `latest` and `.gitignore`.
+        assert_eq!(fs::read_dir(at.join("runs")).expect("the runs").count(), 4);
     }
 
     #[test]

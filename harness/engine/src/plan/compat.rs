@@ -337,11 +337,11 @@ fn promise(plan: &Plan) -> Result<Option<Promise>, String> {
         return Ok(None);
     };
 
-    // A user who names a promise wants that one, so the workload is what has to change.
+    // A user who names a promise and no workload wants that promise, so the workload has to change.
     let fits = |workload: &WorkloadKind| promise.fitting(workload.model()).is_ok();
     let fitting = Vec::from_iter(WorkloadKind::all().filter(fits));
     match (promise.fitting(plan.model()), &fitting[..]) {
-        (Err(_), [first, others @ ..]) if !kind.is_transactional() => {
+        (Err(_), [first, others @ ..]) if kind == WorkloadKind::default() => {
             let mut advice = format!("pass --workload {first}");
             if !others.is_empty() {
                 let names = Vec::from_iter(others.iter().map(ToString::to_string));

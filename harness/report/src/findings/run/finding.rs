@@ -195,10 +195,10 @@ pub(crate) fn in_words(finding: &Finding) -> String {
     }
 }
 
-/// The log lines of a finding, unless it has only the one that its sentence quotes.
+/// The log lines of a finding, unless it is a crash with only the line that its sentence quotes.
 pub(crate) fn further_lines(finding: &Finding) -> &[String] {
     match &finding.lines[..] {
-        [only] if finding.text.contains(only.trim()) => &[],
+        [only] if finding.kind == FindingKind::Crash && finding.text.contains(only.trim()) => &[],
         lines => lines,
     }
 }
