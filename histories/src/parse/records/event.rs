@@ -320,7 +320,7 @@ impl RecordCollector<'_, '_> {
             (None, Some(Value::Bool(swapped))) => end.swapped = Some(swapped),
             // The meaning of a missing answer is inferred later, from the whole file.
             (None, None) => {
-                end.swapped = (self.interpreter.model() == Some(Model::Own)).then_some(true)
+                end.swapped = (self.interpreter.model() == Some(Model::Own)).then_some(true);
             }
             (flag, answer) => end.result = flag.or(answer),
         }
