@@ -125,7 +125,7 @@ pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
     Ok(shrunk)
 }
 
-/// Runs and records the shrunk plan, checks that it still fails, and appends its timeline to
+/// Runs and records the shrunk plan, checks that it still fails, and appends its story to
 /// the summary.
 fn conclude(
     options: &ShrinkOptions,
@@ -143,12 +143,12 @@ fn conclude(
         );
         return Err(Failure::Broken(why));
     }
-    Ok(result_with_timeline(summary, &again))
+    Ok(result_with_story(summary, &again))
 }
 
-/// Builds the result of shrinking: the summary, followed by the folder, the timeline and the
+/// Builds the result of shrinking: the summary, followed by the folder, the story and the
 /// finding of the shrunk run.
-fn result_with_timeline(summary: ShrinkSummary, shrunk_run: &DecidedRun) -> Shrunk {
+fn result_with_story(summary: ShrinkSummary, shrunk_run: &DecidedRun) -> Shrunk {
     let mut brief_text = summary.text;
     let _ = writeln!(
         brief_text,
@@ -174,16 +174,16 @@ fn result_with_timeline(summary: ShrinkSummary, shrunk_run: &DecidedRun) -> Shru
     }
 }
 
-/// Extends `brief_text` by as much of the timeline as fits, the finding, and the report's path.
+/// Extends `brief_text` by as much of the story as fits, the finding, and the report's path.
 fn full_text(brief_text: &str, run: &DecidedRun, finding: Option<String>) -> String {
     /// The lines for the report's path and the next command.
     const FOOTER_LINES: usize = 2;
 
     let finding_lines = finding.as_ref().map_or(0, |text| text.lines().count());
-    let timeline = run.story_beside(brief_text.lines().count() + finding_lines + FOOTER_LINES);
+    let story = run.story_beside(brief_text.lines().count() + finding_lines + FOOTER_LINES);
 
     let mut text = brief_text.to_owned();
-    for sentence in timeline.into_iter().chain(finding) {
+    for sentence in story.into_iter().chain(finding) {
         let _ = writeln!(text, "{sentence}");
     }
     if let Some(page) = run.page() {

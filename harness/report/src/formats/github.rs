@@ -123,7 +123,7 @@ fn write_reasons(out: &mut String, report: &Report<'_>) {
     write_checker_result(out, report);
 
     for finding in report.findings() {
-        if !report.is_covered_by_timeline(finding) {
+        if !report.is_covered_by_story(finding) {
             let _ = writeln!(out, "{}\n", plain(&in_words(finding)));
         }
     }

@@ -211,9 +211,7 @@ fn findings(report: &Report<'_>) -> Markup {
         let lines = further_lines(finding);
         let advice = report.advice_on(finding);
         let has_evidence = !lines.is_empty() || !finding.states.is_empty();
-        if report.is_covered_by_timeline(finding)
-            || (is_stated && !has_evidence && advice.is_none())
-        {
+        if report.is_covered_by_story(finding) || (is_stated && !has_evidence && advice.is_none()) {
             continue;
         }
         parts.push(html! {

@@ -33,7 +33,7 @@ impl Report<'_> {
     pub fn all_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.recording.warnings.iter().map(ToString::to_string));
         for finding in self.leading_findings() {
-            if finding.severity == Severity::Warning && !self.is_covered_by_timeline(finding) {
+            if finding.severity == Severity::Warning && !self.is_covered_by_story(finding) {
                 warnings.push(finding.text.clone());
             }
         }

@@ -62,7 +62,7 @@ impl Report<'_> {
         let other_shortcomings = self.print_leading_shortcomings(page);
         overview::print_harm(page, Harm::assess(self));
         if let Some(run) = &self.run {
-            overview::print_timeline(page, run);
+            overview::print_story(page, run);
         }
         verdict::print_reasons(page, self, &other_shortcomings);
     }

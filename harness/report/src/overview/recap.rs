@@ -30,7 +30,7 @@ const VALUE_MAX: usize = 24;
 /// Log lines are quoted from this long before and after a step, in nanoseconds.
 const NEAR: u64 = 1_000_000_000;
 
-/// Builds the short timeline of how a run came to its violation: which node led, the most relevant
+/// Builds the short story of how a run came to its violation: which node led, the most relevant
 /// fault and those that were in effect, and the answers that contradict each other. It is empty
 /// unless the history is illegal and has times, or a finding follows a fault.
 ///
@@ -48,7 +48,7 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
 
     // Tell what happened to the cluster, and then what the clients saw.
     let main_fault = answers.choose_main_fault(run, &leaders);
-    let start = answers.timeline_start(run, main_fault);
+    let start = answers.story_start(run, main_fault);
     let mut steps = answers.cluster_steps(run, &leaders, main_fault, start);
     let mut times = Vec::from_iter(answers.steps.iter().map(|step| step.time_ns));
     times.extend(main_fault.map(|fault| fault_span(run, fault).from));
@@ -69,7 +69,7 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
     steps
 }
 
-/// The answers that prove a violation, around which its timeline is built.
+/// The answers that prove a violation, around which its story is built.
 struct ContradictingAnswers {
     steps: Vec<Step>,
     /// The times of the first and the last answer.
@@ -111,7 +111,7 @@ impl ContradictingAnswers {
     }
 
     /// The time of the main fault or of the first answer, whichever is earlier.
-    fn timeline_start(&self, run: &RunFacts<'_>, main_fault: Option<&InjectionRecord>) -> u64 {
+    fn story_start(&self, run: &RunFacts<'_>, main_fault: Option<&InjectionRecord>) -> u64 {
         match main_fault {
             Some(fault) => fault_span(run, fault).from.min(self.first_at),
             None => self.first_at,
@@ -226,7 +226,7 @@ fn drop_startup_log(steps: &mut [Step], reigns: &[Reign<'_>], start: u64) {
 }
 
 /// The steps to the first finding: the last fault on its nodes, or else the last one that was still
-/// at work, and the others in effect. They quote no logs if the finding has lines of its own.
+/// at work, and the others in effect. Only a stall or a divergence quotes the log of its node.
 fn story_of_finding(
     report: &Report<'_>,
     read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLine>,
@@ -306,7 +306,7 @@ fn finding_step(run: &RunFacts<'_>, finding: &Finding) -> Step {
     Step::new(finding.time.0, nodes.first().copied(), &text)
 }
 
-/// A few words on a finding, for its step in the timeline. The report prints the full text above.
+/// A few words on a finding, for its step in the story. The report prints the full text above.
 fn finding_in_brief(finding: &Finding) -> String {
     let mut nodes = listed(&finding.nodes);
     if nodes.is_empty() {
@@ -325,7 +325,7 @@ fn finding_in_brief(finding: &Finding) -> String {
 impl Report<'_> {
     /// Whether this is the warning about an exit that a declared fault allows, in a report whose
     /// story tells the faults that matter. Beside a violation it would read as a second defect.
-    pub(crate) fn is_covered_by_timeline(&self, finding: &Finding) -> bool {
+    pub(crate) fn is_covered_by_story(&self, finding: &Finding) -> bool {
         let Some(run) = &self.run else { return false };
         finding.kind == FindingKind::Crash
             && finding.severity == Severity::Warning

@@ -13,7 +13,7 @@ use testimony_report::{LogFile, LogLine};
 const CHUNK_MAX: u64 = 64 * 1024;
 /// A log line is rare if it occurs at most this often, ignoring its numbers.
 const RARE: usize = 20;
-/// The most rare log lines of one node that the run's timeline includes.
+/// The most rare log lines of one node that the run's story includes.
 const REMARKS_MAX: usize = 2_000;
 
 /// The size of an output file at one time of the run.

@@ -16,7 +16,7 @@ use super::symptom::Symptom;
 use super::tries::Tries;
 use super::{
     ShrinkOptions, ShrinkSummary, Shrunk, Size, TryResult, breakpoints, conclude, guesses,
-    held_calls, result_with_timeline, smallest, with_strikes,
+    held_calls, result_with_story, smallest, with_strikes,
 };
 use crate::campaign::subject::caller::Caller;
 use crate::files::disk;
@@ -68,7 +68,7 @@ pub(super) fn run(options: &ShrinkOptions, red_run: &RunFolder) -> Result<Shrunk
 
     // If nothing smaller was found, there is no new run to save.
     if !tries.has_shrunk {
-        return Ok(result_with_timeline(summary, &tries.best));
+        return Ok(result_with_story(summary, &tries.best));
     }
 
     // Only a deterministic run can be confirmed by repeating it.
@@ -119,7 +119,7 @@ fn save_best(
 ) -> Result<Shrunk, Failure> {
     tries.best.write();
     tries.best_folder()?.point_latest_here(&options.out);
-    Ok(result_with_timeline(summary, &tries.best))
+    Ok(result_with_story(summary, &tries.best))
 }
 
 /// The smallest run of an earlier `shrink`, from which this one can go on.

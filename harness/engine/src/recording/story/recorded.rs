@@ -27,9 +27,9 @@ pub fn of_recording(
     story
 }
 
-/// Builds the clients' part of a run's timeline: one entry for each call, and one for its result.
+/// Builds the clients' part of a run's story: one entry for each call, and one for its result.
 fn calls(events: &[Event]) -> Vec<Moment> {
-    let mut timeline = Vec::new();
+    let mut story = Vec::new();
     let mut pending_calls: BTreeMap<u64, &Event> = BTreeMap::new();
 
     for event in events {
@@ -44,17 +44,17 @@ fn calls(events: &[Event]) -> Vec<Moment> {
             // Remember the call, because the entry for its result names it again.
             pending_calls.insert(client, event);
             let what = call_entry(ProcessId(client), event);
-            timeline.push(Moment { time, what });
+            story.push(Moment { time, what });
         } else if let Some(call) = pending_calls.remove(&client)
             && let Some(what) = result_entry(ProcessId(client), call, event)
         {
-            timeline.push(Moment { time, what });
+            story.push(Moment { time, what });
         }
     }
-    timeline
+    story
 }
 
-/// Builds the timeline entry for the start of a call.
+/// Builds the story entry for the start of a call.
 fn call_entry(client: ProcessId, call: &Event) -> Happening {
     Happening::Called {
         process: client.to_string(),
@@ -63,7 +63,7 @@ fn call_entry(client: ProcessId, call: &Event) -> Happening {
     }
 }
 
-/// Builds the timeline entry for the end of a call. Returns `None` if `result` ends no call.
+/// Builds the story entry for the end of a call. Returns `None` if `result` ends no call.
 fn result_entry(client: ProcessId, call: &Event, result: &Event) -> Option<Happening> {
     let outcome = ending_in_words(&completion_of(result)?);
     // Name the node that answered only if it is not the one that was asked.
@@ -109,20 +109,20 @@ fn completion_of(event: &Event) -> Option<Ending> {
     })
 }
 
-/// Builds the timeline entries for one fault, which may never have started or never have ended.
+/// Builds the story entries for one fault, which may never have started or never have ended.
 fn faults(record: &InjectionRecord) -> Vec<Moment> {
-    let mut timeline = Vec::new();
+    let mut story = Vec::new();
     if let Some(time) = record.started_at {
         for what in fault_start_entries(record) {
-            timeline.push(Moment { time, what });
+            story.push(Moment { time, what });
         }
     }
     if let Some(time) = record.ended_at {
         for what in fault_end_entries(record) {
-            timeline.push(Moment { time, what });
+            story.push(Moment { time, what });
         }
     }
-    timeline
+    story
 }
 
 /// Lists what happens when a fault starts: it is injected, and its nodes may pause or crash.

@@ -73,7 +73,7 @@ pub(super) struct Run<'a> {
     program: Option<Json>,
     /// The damage of a violation, with its `kind`.
     harm: Option<Harm>,
-    /// The timeline.
+    /// The few steps that led to the violation.
     story: &'a [Step],
     /// The nodes' logs.
     logs: &'a [LogFile],
@@ -139,7 +139,7 @@ impl<'a> Run<'a> {
             // What happened during the run.
             summary: run.summary,
             errors: report.errors(),
-            // The timeline.
+            // The story.
             story: run.recap,
             stopped_early: run.stopped_early,
             coverage: Coverage::measure(report, run),

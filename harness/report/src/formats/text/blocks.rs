@@ -23,7 +23,7 @@ const VALUE_MAX: usize = 32;
 /// The most characters of a value in a row of the contradiction. That value may be the whole
 /// violation, and a brief report leaves out the sentences that quote it.
 const CONTRADICTING_VALUE_MAX: usize = 120;
-/// How many operations or log lines a shortened report keeps in preference to its timeline.
+/// How many operations or log lines a shortened report keeps in preference to its story.
 pub(super) const PROOF_MAX: usize = 6;
 
 /// Lines of text, and how they are painted. Each call writes one passage.
@@ -179,7 +179,7 @@ fn text_of(lines: &[&str]) -> String {
 #[derive(Clone, Copy, Default)]
 pub(super) struct SaidElsewhere<'a> {
     pub(super) has_harm: bool,
-    pub(super) has_timeline: bool,
+    pub(super) has_story: bool,
     /// See [`Detail::elaboration`](crate::Detail::elaboration).
     pub(super) elaboration: Option<&'a [String]>,
 }
@@ -194,7 +194,7 @@ pub(super) fn print_contradiction(page: &mut Screen, scene: &Scene, said: SaidEl
     page.ranked(Rank::Explanation.verbose_only_if(is_simple_violation));
     print_ordering_cycle(page, scene);
 
-    page.ranked(Rank::Remark.verbose_only_if(said.has_timeline));
+    page.ranked(Rank::Remark.verbose_only_if(said.has_story));
     print_active_faults(page, scene);
 }
 
@@ -222,7 +222,7 @@ fn is_headline_redundant(sentences: &[&String], said: SaidElsewhere<'_>) -> bool
     };
     // Any sentence that stays refers to the headline, so all of them must be optional.
     said.has_harm
-        && said.has_timeline
+        && said.has_story
         && sentences
             .iter()
             .all(|&sentence| optional_sentences.contains(sentence))
@@ -349,7 +349,7 @@ mod tests {
         let scene = Scene::new(&found, Some(Model::Register), &recording, &[]);
         let said = SaidElsewhere {
             has_harm: true,
-            has_timeline: true,
+            has_story: true,
             elaboration: Some(&scene.sentences),
         };
         let mut page = Screen::new(Layout::new(false));

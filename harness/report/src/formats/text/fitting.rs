@@ -16,7 +16,7 @@ pub(super) enum Rank {
     Claim,
     /// The first operations that contradict each other, or the log lines that show a finding.
     Proof,
-    Timeline,
+    Story,
     /// The other operations of the counterexample.
     Operation,
     /// Whether the run repeats, and how its lab differs from a real machine.
@@ -53,7 +53,7 @@ impl Rank {
     fn is_sequence(self) -> bool {
         matches!(
             self,
-            Rank::Proof | Rank::Timeline | Rank::Operation | Rank::Explanation | Rank::Log
+            Rank::Proof | Rank::Story | Rank::Operation | Rank::Explanation | Rank::Log
         )
     }
 }

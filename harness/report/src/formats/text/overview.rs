@@ -19,7 +19,7 @@ pub(super) fn print_harm(page: &mut Screen, harm: Option<Harm>) {
 }
 
 /// Which variant of the system ran, and the steps that led to its violation.
-pub(super) fn print_timeline(page: &mut Screen, run: &RunFacts<'_>) {
+pub(super) fn print_story(page: &mut Screen, run: &RunFacts<'_>) {
     let variant = run.variant();
     for (word, text) in &variant {
         page.ranked(Rank::Coverage).entry(word, text);
@@ -28,7 +28,7 @@ pub(super) fn print_timeline(page: &mut Screen, run: &RunFacts<'_>) {
         page.gap();
     }
     for step in run.recap {
-        page.ranked(Rank::Timeline.verbose_only_if(step.is_aside))
+        page.ranked(Rank::Story.verbose_only_if(step.is_aside))
             .entry(&step.at(), &step.text);
         page.ranked(Rank::Detail);
         for quote in step.quotes() {

@@ -18,7 +18,7 @@ const ERRORS_WIDTH: usize = 100;
 /// Prints the run's findings about its nodes, each with its evidence.
 pub(super) fn print_findings(page: &mut Screen, report: &Report<'_>) {
     for finding in report.leading_findings() {
-        if report.is_covered_by_timeline(finding) {
+        if report.is_covered_by_story(finding) {
             continue;
         }
         if !report.is_about_an_answer() && report.finding() == Some(finding) {

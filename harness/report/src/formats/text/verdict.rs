@@ -64,7 +64,7 @@ fn print_counterexample(
 ) {
     let said = SaidElsewhere {
         has_harm: report.harm().is_some(),
-        has_timeline: report.run.as_ref().is_some_and(|run| !run.recap.is_empty()),
+        has_story: report.run.as_ref().is_some_and(|run| !run.recap.is_empty()),
         elaboration: report.detail.elaboration.as_deref(),
     };
     print_contradiction(page, scene, said);

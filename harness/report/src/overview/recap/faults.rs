@@ -116,7 +116,7 @@ fn answers(run: &RunFacts<'_>, node: &NodeName, since: u64, until: u64) -> Optio
     (sample.time.0 > since).then_some(status.alive)
 }
 
-/// Builds the timeline's steps for one fault up to the time `until`: its start, its heal, and the
+/// Builds the story's steps for one fault up to the time `until`: its start, its heal, and the
 /// last exit and restart that it caused. The start and the heal will quote the log of `node`.
 pub(super) fn fault_steps(
     run: &RunFacts<'_>,
@@ -141,7 +141,7 @@ pub(super) fn fault_steps(
     steps
 }
 
-/// The time at which a timeline that ends at `until` shows the start of a fault.
+/// The time at which a story that ends at `until` shows the start of a fault.
 fn fault_start_time(run: &RunFacts<'_>, fault: &InjectionRecord, until: u64) -> u64 {
     // A fault may be verified only after the failed call, the exit or the violation that it has
     // caused. Use the time of the request then, so that the cause comes before its effect.
