@@ -337,7 +337,7 @@ fn promise(plan: &Plan) -> Result<Option<Promise>, String> {
         return Ok(None);
     };
 
-    // A user who names a promise and no workload wants that promise, so the workload has to change.
+    // The promise was chosen and the default workload was not, so the workload has to change.
     let fits = |workload: &WorkloadKind| promise.fitting(workload.model()).is_ok();
     let fitting = Vec::from_iter(WorkloadKind::all().filter(fits));
     match (promise.fitting(plan.model()), &fitting[..]) {

@@ -32,7 +32,7 @@ const NEAR: u64 = 1_000_000_000;
 
 /// Builds the short story of how a run came to its violation: which node led, the most relevant
 /// fault and those that were in effect, and the answers that contradict each other. It is empty
-/// unless the history is illegal and has times, or a finding follows a fault.
+/// unless the history is illegal and has times, or a fault or a log line leads up to a finding.
 ///
 /// The steps quote their nodes' logs. `read_log` gives the lines that a node wrote between two
 /// times.

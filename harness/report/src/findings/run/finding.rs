@@ -127,7 +127,7 @@ impl Report<'_> {
             .filter(|finding| finding.kind != FindingKind::Invariant)
     }
 
-    /// Whether a wrong answer gives the report its title, so that findings about nodes come second.
+    /// Whether a wrong answer gives the report its title and the run its signature.
     pub(crate) fn is_about_an_answer(&self) -> bool {
         self.counterexample().is_some() && self.failed_assertion().is_none()
     }

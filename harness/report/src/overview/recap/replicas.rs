@@ -10,7 +10,7 @@ use crate::findings::run::logs::Step;
 use crate::scene::Shown;
 use crate::words::phrase;
 
-/// With fewer nodes, the contradiction itself says who differed.
+/// With fewer nodes, the contradiction itself shows which nodes differed.
 const NODES_MIN: usize = 3;
 
 /// Compares what the nodes answered after the last update of the key of `read`, if that is one of
