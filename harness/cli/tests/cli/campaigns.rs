@@ -69,6 +69,22 @@ fn shards_that_were_moved_merge_into_one_row_that_links_to_its_runs() {
 }
 
 #[test]
+fn one_failing_run_gives_a_rate_unless_the_hunt_stopped_at_it() {
+    let folder = tempfile::tempdir().unwrap();
+    let here = folder.path();
+    let cases = [
+        ("--runs 1 --keep-going", "1 of 2 runs showed it"),
+        ("--runs 40 --jobs 1", "1 run showed it, which gives no rate"),
+    ];
+    let hunt = "hunt --lab sim --bug torn-cas --nodes 3 --seed 0 --no-shrink";
+    for (options, words) in cases {
+        typed(here, &format!("{hunt} {options}")).exits_with(1);
+        let page = text_of(here, "runs/index.html");
+        assert!(page.contains(words), "{options}");
+    }
+}
+
+#[test]
 fn a_hunt_with_a_missing_or_killed_shard_is_no_pass() {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();

@@ -83,8 +83,9 @@ impl Review<'_> {
 
         for groups in [&self.findings, &self.known, &self.troubles] {
             for group in groups.iter().take(CAUSES_SHOWN) {
-                page.causes
-                    .push(cause_entry(group, results, &runs_by_seed, out));
+                let mut entry = cause_entry(group, results, &runs_by_seed, out);
+                entry.rate = self.rate_in_words(group);
+                page.causes.push(entry);
             }
             if groups.len() > CAUSES_SHOWN {
                 let more = counted((groups.len() - CAUSES_SHOWN) as u64, "more group");
@@ -92,6 +93,26 @@ impl Review<'_> {
                     .push(format!("the JSON file lists {more} of runs"));
             }
         }
+    }
+
+    /// How often a finding showed. Broken or undecided runs have no rate.
+    fn rate_in_words(&self, group: &Group) -> Option<String> {
+        let rate = group.rate?;
+
+        // The run at which a hunt stopped gives no rate: it is the last, however rare the finding.
+        let mut clauses = Vec::new();
+        if rate.hits == 0 || (rate.hits == 1 && self.has_stopped_at_finding()) {
+            let runs = counted(group.cause.count, "run");
+            clauses.push(format!("{runs} showed it, which gives no rate"));
+        } else {
+            clauses.push(rate.describe_with_interval());
+            if self.results.clean_first_runs() > 0 {
+                let runs = counted(self.results.clean_first_runs(), "first run");
+                clauses.push(format!("this leaves out {runs} that passed"));
+            }
+        }
+        clauses.extend(behind_in_words(group));
+        Some(clauses.join("; "))
     }
 
     /// The table of what earlier hunts found.
@@ -263,40 +284,25 @@ fn cause_entry(
     entry.next = group.next().map(|step| step.command());
     entry.shared = shared_circumstances_table(group);
 
-    add_outcome_details(&mut entry, group, results);
+    add_outcome_details(&mut entry, group);
     add_trend(&mut entry, group);
     add_known_bug(&mut entry, group);
     entry
 }
 
-/// Adds a finding's harm, faults and frequency. Broken or undecided runs get only a label.
-fn add_outcome_details(entry: &mut CauseEntry, group: &Group, results: &Results) {
+/// Adds a finding's harm and faults. Broken or undecided runs get only a label.
+fn add_outcome_details(entry: &mut CauseEntry, group: &Group) {
     // Only a finding has a rate.
-    let Some(rate) = group.rate else {
+    if group.rate.is_none() {
         entry.marks.push(trouble_label(group).to_owned());
         return;
-    };
+    }
 
     let cause = &group.cause;
     entry.signature = Some(cause.signature.clone());
     entry.harm.clone_from(&cause.smallest.harm);
     entry.faults = faults_in_words(group);
     entry.preceded_by = cause.preceded_by.iter().cloned().collect();
-
-    // One failing run gives no rate: a hunt ends at it, however rare the finding is.
-    let mut clauses = Vec::new();
-    if rate.hits > 1 {
-        clauses.push(rate.describe_with_interval());
-        if results.clean_first_runs() > 0 {
-            let runs = counted(results.clean_first_runs(), "first run");
-            clauses.push(format!("this leaves out {runs} that passed"));
-        }
-    } else {
-        let runs = counted(cause.count, "run");
-        clauses.push(format!("{runs} showed it, which gives no rate"));
-    }
-    clauses.extend(behind_in_words(group));
-    entry.rate = Some(clauses.join("; "));
 }
 
 /// Adds the comparison with earlier hunts, if one was made.
