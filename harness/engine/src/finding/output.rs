@@ -69,11 +69,18 @@ impl Tail {
         if line.is_empty() {
             return None;
         }
-        // A server that logs each request would push its last words out of the tail.
-        self.has_served_since = is_request_line(&line);
+
+        // A server that logs each request would push its last words out of the tail. The message
+        // of a panic may read like a request too.
+        let is_message = self
+            .panic
+            .as_ref()
+            .is_some_and(|panic| panic.stream == stream && is_unfinished(&panic.lines));
+        self.has_served_since = is_request_line(&line) && !is_message && !is_panic(&line);
         if self.has_served_since {
             return None;
         }
+
         self.last_line_at = now;
         if stream == Stream::Stderr {
             self.go_crash.push(&line);
@@ -86,10 +93,9 @@ impl Tail {
         if lines.len() > LINES_MAX {
             lines.pop_front();
         }
+
         match &mut self.panic {
-            Some(panic) if panic.stream == stream && is_unfinished(&panic.lines) => {
-                panic.lines.push(line);
-            }
+            Some(panic) if is_message => panic.lines.push(line),
             _ if is_panic(&line) => {
                 self.panic = Some(LoggedPanic {
                     time: now,
@@ -308,6 +314,14 @@ mod tests {
         assert_eq!(reason(&last_lines(&abort)).unwrap(), "SIGABRT: abort");
         let asserted = last_lines(&format!("log.c:3: Assertion failed\n{abort}"));
         assert_eq!(reason(&asserted).unwrap(), "log.c:3: Assertion failed");
+    }
+
+    #[test]
+    fn a_panic_keeps_a_message_that_reads_like_a_request() {
+        let place = "thread 'main' panicked at src/main.rs:9:5:";
+        let message = "no route for GET /kv/a";
+        let lines = last_lines(&format!("{place}\n{message}\nGET /health 200\n"));
+        assert_eq!(lines, [place, message]);
     }
 
     #[test]
