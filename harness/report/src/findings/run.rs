@@ -323,6 +323,8 @@ impl<'a> RunFacts<'a> {
         if self.spec.lab_kind().is_simulated() && self.found(FindingKind::Crash).is_some() {
             gaps.retain(|gap| !matches!(gap.reason, Reason::Remark(_)));
         }
+        // A node that cannot start gives the same reason at every try.
+        gaps.dedup_by_key(|gap| gap.reason.to_string());
         gaps
     }
 

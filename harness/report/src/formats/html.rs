@@ -92,8 +92,6 @@ fn explain_outcome(report: &Report<'_>) -> Vec<String> {
     {
         sentences = report.shortcomings();
         sentences.truncate(run.leading_shortcomings());
-        // A node that cannot start gives the same reason at every try.
-        sentences.dedup();
     }
     sentences.push(report.reason());
     if report.counterexample().is_some()

@@ -100,12 +100,7 @@ impl Report<'_> {
             .run
             .as_ref()
             .map_or(0, |run| run.leading_shortcomings());
-        let mut reasons: Vec<String> = shortcomings
-            .drain(..leading.min(shortcomings.len()))
-            .collect();
-        // A node that cannot start gives the same reason at every try, so print it once.
-        reasons.dedup();
-        for reason in reasons {
+        for reason in shortcomings.drain(..leading.min(shortcomings.len())) {
             page.ranked(Rank::Remark).sentences(&reason);
             page.gap();
         }

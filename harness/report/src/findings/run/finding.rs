@@ -94,8 +94,9 @@ impl Report<'_> {
     /// gives the run its signature. Any other signature is that of the first finding.
     #[doc(hidden)]
     pub fn preceding_signatures(&self) -> BTreeSet<String> {
-        let (Some(found), None) = (self.counterexample(), self.failed_assertion()) else {
-            return BTreeSet::new();
+        let found = match self.counterexample() {
+            Some(found) if self.is_about_an_answer() => found,
+            _ => return BTreeSet::new(),
         };
         let operations = found.operations.operations().iter();
         let answered = operations.filter_map(|operation| operation.end?.time).max();
