@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use testimony_engine::{ClusterStatus, Nanos, NodeName, NodeStatus, Role, StatusSample};
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use crate::lab::Lab;
 use crate::lab::error::LabError;
@@ -22,6 +22,8 @@ use output_sizes::OutputWatch;
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 /// A node that takes longer than this to report its status counts as silent.
 const ANSWER_DEADLINE: Duration = Duration::from_millis(500);
+/// After an answer that took longer than this, the next tick is much less than an interval away.
+const PROMPT_ANSWER: Duration = Duration::from_millis(10);
 
 /// Polls each node's status in a task of its own, so that a silent node delays no other, and
 /// records samples.
@@ -39,6 +41,15 @@ pub(crate) struct StatusAnswer {
     pub(crate) status: NodeStatus,
     /// Whether the node was asked again at once, because it had claimed another leader's term.
     pub(crate) is_follow_up: bool,
+}
+
+/// A node's first answer in which it leads in some term.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NewClaim {
+    /// No other node has claimed that term before.
+    Unopposed,
+    /// The term is that of another leader.
+    Rival,
 }
 
 /// Where the tasks leave the nodes' answers. Clones share them.
@@ -108,25 +119,30 @@ impl Inbox {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes an answer. Returns whether the node has just begun to claim another leader's term.
-    fn add(&self, answer: StatusAnswer) -> bool {
+    /// Takes an answer. Returns the node's claim to lead, if that begins with this answer.
+    fn add(&self, answer: StatusAnswer) -> Option<NewClaim> {
         let claimed_term = |status: &NodeStatus| match status.role {
             Some(Role::Leader) => status.term.filter(|term| *term > 0),
             _ => None,
         };
         let StatusAnswer { node, status, .. } = &answer;
         let mut answers = self.answers();
-        let mut is_doubtful = false;
+        let mut claim = None;
         if !answer.is_follow_up {
             let before = answers.latest.insert(node.clone(), status.clone());
             if let Some(term) = claimed_term(status)
                 && before.as_ref().and_then(claimed_term) != Some(term)
             {
-                is_doubtful = answers.leaders.entry(term).or_insert(node.clone()) != node;
+                let first = answers.leaders.entry(term).or_insert(node.clone());
+                claim = Some(if first == node {
+                    NewClaim::Unopposed
+                } else {
+                    NewClaim::Rival
+                });
             }
         }
         answers.new.push(answer);
-        is_doubtful
+        claim
     }
 }
 
@@ -137,16 +153,30 @@ async fn ask(lab: Arc<dyn Lab>, node: NodeName, inbox: Inbox) {
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        for is_follow_up in [false, true] {
-            let answer = timeout(ANSWER_DEADLINE, lab.status(&node)).await;
-            let is_doubtful = inbox.add(StatusAnswer {
-                node: node.clone(),
-                status: answer.ok().flatten().unwrap_or_default(),
-                is_follow_up,
-            });
-            if !is_doubtful || !compares_leaders {
-                break;
-            }
+        let asked_at = Instant::now();
+        let claim = inbox.add(request_status(&*lab, &node, false).await);
+        if claim.is_none() || !compares_leaders {
+            continue;
         }
+
+        if claim == Some(NewClaim::Rival) {
+            inbox.add(request_status(&*lab, &node, true).await);
+        }
+
+        // A claim counts once it is repeated an interval later. After a late answer, as at the end
+        // of a pause, the next tick is due at once, and would meet a deposed leader in the same
+        // state: with its successor's term, and its old role.
+        if asked_at.elapsed() > PROMPT_ANSWER {
+            ticks.reset();
+        }
+    }
+}
+
+async fn request_status(lab: &dyn Lab, node: &NodeName, is_follow_up: bool) -> StatusAnswer {
+    let answer = timeout(ANSWER_DEADLINE, lab.status(node)).await;
+    StatusAnswer {
+        node: node.clone(),
+        status: answer.ok().flatten().unwrap_or_default(),
+        is_follow_up,
     }
 }

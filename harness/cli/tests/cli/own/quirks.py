@@ -6,6 +6,7 @@ import itertools
 import json
 import sys
 import threading
+import time
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
@@ -14,6 +15,7 @@ node, ip, port, data, peers, peer_port = sys.argv[1:]
 quirk = Path("quirk").read_text()
 polls = itertools.count()
 reads = itertools.count()
+has_stepped_down = threading.Event()
 
 if quirk == "needs-io-uring":
     # The call has bad arguments, so it fails in any case. Only the lab's refusal ends the server.
@@ -47,7 +49,13 @@ def has_followers():
 
 def status():
     poll = next(polls)
-    if quirk == "steps-down":
+    if quirk == "steps-down-late" and node == "n2":
+        # As after a pause, one answer is late, and the old role lasts for another 20 ms.
+        if poll == 10:
+            time.sleep(0.3)
+            threading.Timer(0.02, has_stepped_down.set).start()
+        return {"leads": not has_stepped_down.is_set(), "term": 2 if poll >= 10 else 1}
+    if quirk.startswith("steps-down"):
         # n2 leads in term 1, and gives its old role with the new term as it hands over to n1.
         leads = poll <= 10 if node == "n2" else poll >= 5
         return {"leads": leads, "term": 2 if poll >= (10 if node == "n2" else 5) else 1}

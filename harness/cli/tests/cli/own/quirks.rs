@@ -58,6 +58,15 @@ fn a_leader_that_steps_down_is_not_suspected_and_the_pass_lists_its_checks() {
     }
 }
 
+#[test]
+fn a_late_answer_and_the_next_one_are_no_repeated_claim_to_lead() {
+    let keys = "nodes = 2\nnemesis = 'none'\nwarm_up = '100ms'\ntime = '2s'";
+    let Some(folder) = server("steps-down-late", "virtual", keys) else {
+        return;
+    };
+    typed(folder.path(), "run").exits_with(0);
+}
+
 #[cfg(slow_tests)]
 #[test]
 fn a_second_leader_that_is_seen_once_leaves_the_run_open_and_is_found_if_it_recurs() {
