@@ -39,8 +39,7 @@ class Handler(StreamRequestHandler):
 
     def answer(self, function: str, *arguments: object) -> dict[str, object]:
         if function == "status":
-            status = node.getStatus()
-            return {"ok": {"leader": status["state"] == 2, "term": status["raft_term"]}}
+            return {"ok": role.status()}
         try:
             return {"ok": getattr(lists, function)(*arguments, sync=True, timeout=CALL_SECONDS)}
         except SyncObjException as error:
@@ -66,18 +65,37 @@ class CommitRecord:
                     print(index, term, "early" if is_early else "usual", file=file)
 
 
-def log_role(_old: int, new: int) -> None:
-    log.info("became %s in term %d", ROLES[new], node.raftCurrentTerm)
+class Role:
+    """Remembers the term in which the node became the leader.
+
+    A deposed leader takes its successor's term before it steps down. In between, `getStatus` tells
+    another thread that it leads in that term, which a run would report as two leaders.
+    """
+
+    def __init__(self) -> None:
+        self.leads_in: int | None = None
+
+    def change(self, _old: int, new: int) -> None:
+        term = node.raftCurrentTerm
+        self.leads_in = term if ROLES[new] == "leader" else None
+        log.info("became %s in term %d", ROLES[new], term)
+
+    def status(self) -> dict[str, object]:
+        leads_in = self.leads_in
+        if leads_in is None:
+            return {"leader": False, "term": node.raftCurrentTerm}
+        return {"leader": True, "term": leads_in}
 
 
 logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
+role = Role()
 conf = SyncObjConf(
     journalFile=f"{data}/journal",
     fullDumpFile=f"{data}/dump",
     logCompactionMinEntries=int(os.environ["COMPACT_AFTER"]),
     appendEntriesBatchSizeBytes=int(os.getenv("BATCH_BYTES", "65536")),
     connectionRetryTime=0.2,
-    onStateChanged=log_role,
+    onStateChanged=role.change,
 )
 lists = Lists()
 node = SyncObj(f"{ip}:{peer_port}", peers.split(","), conf, consumers=[lists])
