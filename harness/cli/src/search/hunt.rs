@@ -170,7 +170,7 @@ impl Hunter {
         setup: &mut HuntSetup<'a>,
         real_time: &FindRealTimeSetups<'a>,
     ) -> Result<(), Failure> {
-        let mut runs = HuntRuns::new(setup.options, &self.sweep, real_time);
+        let mut runs = HuntRuns::new(setup, &self.sweep, real_time);
         self.try_regressions(setup)?;
 
         let cost = CostMeter::start();

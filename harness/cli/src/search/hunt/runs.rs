@@ -29,8 +29,14 @@ use crate::shell::stopwatch::Stopwatch;
 /// How long the other runs may go on after the finding that stops a hunt. One of them may be about
 /// to show another cause, but a long one would keep the report waiting for minutes.
 const AFTER_FINDING: Duration = Duration::from_secs(30);
+/// A run that the end of the hunt cuts short counts as broken if it has had this long. The nodes of
+/// async-raft can exchange messages in a loop, and a virtual second then takes minutes.
+const ENDLESS_RUN: Duration = Duration::from_secs(300);
 /// A hunt stops taking nodes away if so many runs have tried that in vain, and none with success.
 const FUTILE_TAKE_AWAYS: u32 = 3;
+/// A hunt gives up no fault that the scenario names before so many misses. PostgreSQL, for one, may
+/// sync only at a checkpoint, so most failures of its disk meet no sync.
+const MISSES_OF_A_NAMED_FAULT: u64 = 10;
 /// The first runs get half of the time of a hunt, and at least this.
 pub(super) const FIRST_RUNS_MIN: Duration = Duration::from_secs(30);
 
@@ -50,6 +56,7 @@ pub(super) struct HuntRuns<'a, 'b> {
     stopped_at: OnceLock<Duration>,
     /// How often each kind of fault has missed. `None` once it has taken effect.
     misses: Mutex<BTreeMap<FaultKind, Option<u64>>>,
+    has_named_faults: bool,
     /// The system calls that the system needs, and that the lab has to refuse for power losses.
     pub(super) refused_calls: OnceLock<Vec<String>>,
     /// How many runs could not check their bare majorities. `None` once one has.
@@ -63,7 +70,7 @@ pub(super) struct HuntRuns<'a, 'b> {
 
 impl<'a, 'b> HuntRuns<'a, 'b> {
     pub(super) fn new(
-        options: HuntOptions<'a>,
+        setup: &HuntSetup<'a>,
         sweep: &Sweep,
         find: &'b FindRealTimeSetups<'a>,
     ) -> Self {
@@ -72,11 +79,12 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             control: OnceLock::new(),
             candidates: OnceLock::new(),
             has_answered: AtomicBool::new(false),
-            workers: Workers::in_processes(options.runner(), None, sweep.jobs.count),
+            workers: Workers::in_processes(setup.options.runner(), None, sweep.jobs.count),
             watch: sweep.watch,
             time_limit: sweep.stop.duration.map(|limit| limit.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
             misses: Mutex::default(),
+            has_named_faults: setup.hunt.has_named_faults(),
             refused_calls: OnceLock::new(),
             futile_take_aways: Mutex::new(Some(0)),
             first_runs_end: sweep
@@ -133,7 +141,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
         let mut dropped = BTreeSet::new();
         for (kind, misses) in self.misses().iter() {
-            if misses.is_some_and(|misses| kind.is_futile_after(misses)) {
+            if misses.is_some_and(|misses| self.is_futile(*kind, misses)) {
                 dropped.insert(*kind);
             }
         }
@@ -141,6 +149,14 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             dropped.extend(FaultKind::of_power());
         }
         dropped
+    }
+
+    /// Whether a kind of fault that has missed so often, and never taken effect, is given up.
+    fn is_futile(&self, kind: FaultKind, misses: u64) -> bool {
+        if self.has_named_faults && misses < MISSES_OF_A_NAMED_FAULT {
+            return false;
+        }
+        kind.is_futile_after(misses)
     }
 
     /// Makes the run of a seed, in the hunt's lab or in real time.
@@ -364,9 +380,9 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             let Some(misses) = all_misses.entry(*kind).or_insert(Some(0)) else {
                 continue;
             };
-            let was_futile = kind.is_futile_after(*misses);
+            let was_futile = self.is_futile(*kind, *misses);
             *misses += counts.failed;
-            if !was_futile && kind.is_futile_after(*misses) {
+            if !was_futile && self.is_futile(*kind, *misses) {
                 console::tell(&format!(
                     "{kind} took no effect on this server, so the hunt drops it"
                 ));

@@ -199,6 +199,25 @@ fn a_fault_that_has_missed_once_is_tried_again() {
     run.says(&["JSONDecodeError"]);
 }
 
+#[cfg(slow_tests)]
+#[test]
+fn a_hunt_gives_up_a_named_fault_only_after_ten_misses() {
+    // The server never syncs, so every try misses.
+    let Some(folder) = server("virtual", &[("disk-failure", "do = 'fail-disk'")]) else {
+        return;
+    };
+    for (runs, is_dropped) in [(3, false), (12, true)] {
+        let hunt = format!("hunt --runs {runs} --jobs 1 --json");
+        let answer = typed(folder.path(), &hunt).exits_with(4);
+        let results: serde_json::Value = serde_json::from_str(&answer.stdout).unwrap();
+        assert_eq!(
+            results["dropped"][0] == "disk-failure",
+            is_dropped,
+            "{runs}"
+        );
+    }
+}
+
 #[test]
 fn a_fault_that_fails_no_write_is_refused() {
     let fault = [("write-failure", "do = 'fail-writes', times = 0")];
