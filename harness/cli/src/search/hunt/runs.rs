@@ -192,6 +192,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         id: RunId,
         draft: &Draft,
     ) -> Result<RunResult, Failure> {
+        let began = self.watch.seconds();
         let mut run = match plan_without(setup, draft.clone(), &self.dropped()) {
             Ok(plan) => self.run(setup, id, self.with_race_search(setup, id, plan))?,
             Err(failure) if id.first_run.is_some() => return Err(failure),
@@ -202,7 +203,11 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             draft = redrawn;
         }
         if self.is_past(self.end_of(id)) && interrupts::count() == 0 {
-            self.note_end_of_time(&mut run);
+            let lasted = Duration::from_secs_f64(self.watch.seconds() - began);
+            mark_if_cut_short(&mut run, lasted, self.stopped_at.get().is_none());
+            if run.is_unfinished && id.first_run.is_some() {
+                self.record_uncounted_run(TrialKind::Unfinished, &run);
+            }
         }
         if self.needs_repeat(setup, &run) {
             run = self.repeat_until_settled(setup, &draft, run)?;
@@ -272,23 +277,6 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             (RaceEffort::Breakpoints, Some(candidates)) => candidates.deal(&plan, id.seed),
             (RaceEffort::FewThreads, _) => races::with_few_threads(&plan),
             _ => plan,
-        }
-    }
-
-    /// Marks a run that the end of the hunt has cut short. It is not counted, unless it had a
-    /// symptom and no finding has stopped the hunt.
-    fn note_end_of_time(&self, run: &mut RunResult) {
-        let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
-        if !is_cut_short || run.outcome != RunOutcome::Broken {
-            return;
-        }
-        if run.is_open() && self.stopped_at.get().is_none() {
-            run.settlement = Some(Settlement::CutShort);
-        } else {
-            run.is_unfinished = true;
-            if run.id.first_run.is_some() {
-                self.record_uncounted_run(TrialKind::Unfinished, run);
-            }
         }
     }
 
@@ -401,6 +389,28 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     }
 }
 
+/// Marks a run that the end of the hunt has cut short. It is not counted, unless it had a symptom
+/// or has `lasted` very long, and the hunt `is_out_of_time` rather than stopped by a finding.
+fn mark_if_cut_short(run: &mut RunResult, lasted: Duration, is_out_of_time: bool) {
+    let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
+    if !is_cut_short || run.outcome != RunOutcome::Broken {
+        return;
+    }
+
+    if is_out_of_time && run.is_open() {
+        run.settlement = Some(Settlement::CutShort);
+    } else if is_out_of_time && lasted >= ENDLESS_RUN && run.id.first_run.is_none() {
+        let why = format!(
+            "the run had taken {} minutes when the hunt's time ended: look in its nodes' output \
+             for a loop of messages, or give the hunt more time",
+            lasted.as_secs() / 60
+        );
+        run.cause = Some((RunOutcome::Broken.name().to_owned(), why));
+    } else {
+        run.is_unfinished = true;
+    }
+}
+
 /// The plan of a draft, without the planned faults of the `dropped` kinds.
 fn plan_without(
     setup: &HuntSetup<'_>,
@@ -420,4 +430,53 @@ fn plan_without(
         return Err(Failure::Broken(why));
     }
     Ok(plan)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A run that the hunt has interrupted before it had a symptom.
+    fn interrupted(id: RunId) -> RunResult {
+        RunResult {
+            proofs: Proofs::default(),
+            is_interrupted: true,
+            ..RunResult::broken(id, "the run was interrupted".to_owned())
+        }
+    }
+
+    #[test]
+    fn a_run_that_has_taken_five_minutes_when_the_time_ends_counts_as_broken() {
+        let mut run = interrupted(RunId::default());
+        mark_if_cut_short(&mut run, Duration::from_secs(299), true);
+        assert!(run.is_unfinished);
+
+        let mut run = interrupted(RunId::default());
+        mark_if_cut_short(&mut run, Duration::from_secs(300), true);
+        assert!(!run.is_unfinished && !run.is_interrupted);
+        assert_eq!(run.counts_as(), RunOutcome::Broken);
+        let (_, why) = run.cause.unwrap();
+        assert!(why.starts_with("the run had taken 5 minutes"), "{why}");
+    }
+
+    #[test]
+    fn a_long_run_is_not_counted_if_it_is_the_sample_or_a_finding_has_stopped_the_hunt() {
+        let long = Duration::from_secs(900);
+        let mut sample = interrupted(RunId::of_first(FirstRun::Sample, 0));
+        mark_if_cut_short(&mut sample, long, true);
+        assert!(sample.is_unfinished);
+
+        let mut run = interrupted(RunId::default());
+        mark_if_cut_short(&mut run, long, false);
+        assert!(run.is_unfinished);
+    }
+
+    #[test]
+    fn a_long_run_with_a_symptom_stays_open_when_the_time_ends() {
+        let mut run = interrupted(RunId::default());
+        run.proofs = Proofs::of_lost_run();
+        mark_if_cut_short(&mut run, Duration::from_secs(900), true);
+        assert!(run.is_open() && !run.is_unfinished);
+        assert_eq!(run.settlement, Some(Settlement::CutShort));
+    }
 }
