@@ -1,12 +1,14 @@
 //! Reads the nodes' logs: their last lines, their panics, and the reason why a node ended.
 
 mod go_crash;
+mod uncaught;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::units::nanos::Nanos;
 pub use go_crash::GoCrash;
+use uncaught::{NodeJsCrash, PythonCrash};
 
 /// How many lines of each stream are kept.
 const LINES_MAX: usize = 8;
@@ -48,6 +50,8 @@ pub(super) struct Tail {
     /// The latest panic with the line after it. A stack trace pushes both out of the last lines.
     panic: Option<LoggedPanic>,
     go_crash: GoCrash,
+    python_crash: PythonCrash,
+    node_js_crash: NodeJsCrash,
     /// When the last line was kept, and whether the node has served a request since.
     last_line_at: Nanos,
     has_served_since: bool,
@@ -84,6 +88,8 @@ impl Tail {
         self.last_line_at = now;
         if stream == Stream::Stderr {
             self.go_crash.push(&line);
+            self.python_crash.push(&line);
+            self.node_js_crash.push(&line);
         }
         let lines = match stream {
             Stream::Stdout => &mut self.stdout,
@@ -130,14 +136,16 @@ impl Tail {
         }
     }
 
-    /// The last lines of standard output, then those of standard error, or the beginning of a crash
-    /// of Go in their place. A panic from `since` or later comes first if it is not among them.
+    /// The last lines of standard output, then those of standard error, or the beginning of a long
+    /// crash in their place. A panic from `since` or later comes first if it is not among them.
     pub(super) fn last_lines(&self, since: Nanos) -> Vec<String> {
         // Old lines after which the node went on serving do not say why it ended.
         if self.has_served_since && self.last_line_at < since {
             return Vec::new();
         }
-        let stderr = match self.go_crash.beginning() {
+        let crash = self.go_crash.beginning();
+        let crash = crash.or(self.python_crash.summary());
+        let stderr = match crash.or(self.node_js_crash.beginning()) {
             Some(beginning) => Vec::from_iter(beginning),
             None => Vec::from_iter(&self.stderr),
         };
@@ -314,6 +322,57 @@ mod tests {
         assert_eq!(reason(&last_lines(&abort)).unwrap(), "SIGABRT: abort");
         let asserted = last_lines(&format!("log.c:3: Assertion failed\n{abort}"));
         assert_eq!(reason(&asserted).unwrap(), "log.c:3: Assertion failed");
+    }
+
+    #[test]
+    fn a_crash_of_python_is_quoted_from_its_first_exception() {
+        let head = "Traceback (most recent call last):";
+        let frame = |number| format!("  File \"kv.py\", line {number}, in f\n    g()\n    ^^^\n");
+        let frames = String::from_iter((2..40).map(frame));
+        let link = "The above exception was the direct cause of the following exception:";
+        let crash = format!(
+            "listening\n{head}\n{}KeyError: 41\n\n{link}\n\n{head}\n{frames}RuntimeError: no term\n",
+            frame(1)
+        );
+        let lines = last_lines(&crash);
+        let expected = [
+            head,
+            "  File \"kv.py\", line 1, in f",
+            "    g()",
+            "KeyError: 41",
+            link,
+            head,
+            "  ...",
+            "  File \"kv.py\", line 38, in f",
+            "    g()",
+            "  File \"kv.py\", line 39, in f",
+            "    g()",
+            "RuntimeError: no term",
+        ];
+        assert_eq!(lines, expected);
+        assert_eq!(reason(&lines).unwrap(), "RuntimeError: no term");
+
+        // A server that has gone on after a traceback did not end with it.
+        let lines = last_lines(&format!("{crash}FATAL lease expired\n"));
+        assert_eq!(reason(&lines).unwrap(), "FATAL lease expired");
+
+        // A loop of retries chains all of its exceptions.
+        let retries = format!("{head}\n{frames}OSError: again\n{link}\n").repeat(500);
+        let lines = last_lines(&format!("{retries}{head}\n{frames}SystemExit: 1\n"));
+        assert!(lines[0] == head && lines.len() < 50, "{lines:?}");
+        assert_eq!(reason(&lines).unwrap(), "SystemExit: 1");
+    }
+
+    #[test]
+    fn a_crash_of_node_js_is_quoted_from_its_error() {
+        let frames = "    at Module.load (node:internal/modules/cjs/loader:1266:32)\n".repeat(10);
+        for properties in ["", "  errno: -2,\n  code: 'ENOENT'\n}\n"] {
+            let lines = last_lines(&format!(
+                "/x.js:3\n  throw e\n  ^\n\nError: no leader\n{frames}{properties}\nNode.js v20.1.0"
+            ));
+            assert_eq!(lines[0], "Error: no leader");
+            assert_eq!(reason(&lines).unwrap(), "Error: no leader");
+        }
     }
 
     #[test]
