@@ -472,14 +472,16 @@ impl<'a> RunFacts<'a> {
         words
     }
 
-    /// Describes the data that the nodes lost at the latest power loss.
+    /// Describes the data that the nodes lost at the latest power loss. One that came after the end
+    /// of the violation's story cannot have caused it, and is chosen only if all did.
     pub(crate) fn forgotten(&self) -> Option<String> {
         let losses = self
             .injections
             .iter()
             .filter(|fault| fault.kind.is_of_power() && fault.verified);
         let count = losses.clone().count();
-        let latest = losses.max_by_key(|loss| loss.started_at)?;
+        let end = self.recap.last().map_or(u64::MAX, |step| step.time_ns);
+        let latest = losses.max_by_key(|loss| (loss.requested_at.0 <= end, loss.started_at))?;
         let is_latest = |outage: &&Outage| outage.injection == latest.injection;
         let mut outages = Vec::from_iter(self.outages.iter().filter(is_latest).cloned());
         outages.sort_by(|left, right| left.node.cmp(&right.node));
@@ -489,7 +491,10 @@ impl<'a> RunFacts<'a> {
         });
         Some(match count {
             1 => note,
-            _ => format!("at the last of {count} losses {note}; power.jsonl lists all"),
+            _ => {
+                let injection = self.injection_in_words(latest.injection);
+                format!("at {injection}, one of {count} losses, {note}; power.jsonl lists all")
+            }
         })
     }
 

@@ -53,6 +53,33 @@ pub(super) fn reigns(samples: &[StatusSample]) -> Vec<Reign<'_>> {
     reigns
 }
 
+/// The reigns, with no election after a fault that had stopped its winner. A sample holds the
+/// answers since the one before it, so it can show a new leader that has just been killed.
+pub(super) fn reigns_in_story<'a>(
+    run: &RunFacts<'_>,
+    samples: &'a [StatusSample],
+) -> Vec<Reign<'a>> {
+    let mut reigns = reigns(samples);
+    for reign in &mut reigns {
+        for seen_at in &mut reign.elections {
+            let earlier = samples.partition_point(|sample| sample.time.0 < *seen_at);
+            let Some(previous) = samples[..earlier].last() else {
+                continue;
+            };
+            for fault in run.injections {
+                if let Some(start) = fault.started_at
+                    && (previous.time.0 + 1..*seen_at).contains(&start.0)
+                    && stopped_nodes(&fault.action).contains(reign.node)
+                {
+                    *seen_at = start.0;
+                }
+            }
+        }
+        reign.from = reign.elections[0];
+    }
+    reigns
+}
+
 /// Whether a node still claims to lead in an old term. It is false in a system without terms.
 fn is_from_deposed_leader(claim: &LeaderClaim<'_>, highest_term: Option<u64>) -> bool {
     claim.term.is_some() && claim.term < highest_term

@@ -18,7 +18,9 @@ use crate::findings::run::RunFacts;
 use crate::findings::run::finding::claim;
 pub use crate::findings::run::logs::Step;
 use crate::findings::run::logs::{self, LogLine};
-use crate::overview::leaders::{AFTERMATH, Reign, Span, fault_span, hits, reign_at, reigns};
+use crate::overview::leaders::{
+    AFTERMATH, Reign, Span, fault_span, hits, reign_at, reigns_in_story,
+};
 use crate::scene::{Scene, Shown};
 use crate::words::phrase;
 use faults::{down_in_words, fault_steps, steps_of_faults_in_effect};
@@ -44,7 +46,7 @@ pub fn story(report: &Report<'_>, read_log: &dyn Fn(&str, u64, u64) -> Vec<LogLi
         return story_of_finding(report, read_log).unwrap_or_default();
     };
     let node_roles = run.roles();
-    let leaders = reigns(&node_roles);
+    let leaders = reigns_in_story(run, &node_roles);
 
     // Tell what happened to the cluster, and then what the clients saw.
     let main_fault = answers.choose_main_fault(run, &leaders);
@@ -248,7 +250,9 @@ fn story_of_finding(
     let mut steps = Vec::new();
     let by_relevance = |fault: &&InjectionRecord| (is_on_its_node(fault), fault.requested_at);
     if let Some(fault) = earlier.clone().max_by_key(by_relevance) {
-        steps = leader_steps(&reigns(&run.roles()), fault.requested_at.0, time);
+        let node_roles = run.roles();
+        let leaders = reigns_in_story(run, &node_roles);
+        steps = leader_steps(&leaders, fault.requested_at.0, time);
         steps.extend(fault_steps(run, fault, None, time));
     }
     steps.extend(steps_of_faults_in_effect(run, &[time], &steps));
@@ -318,6 +322,11 @@ fn finding_in_brief(finding: &Finding) -> String {
             format!("the replica of {nodes} differed")
         }
         FindingKind::Divergence => format!("the replicas of {nodes} differed"),
+        // A finding of several nodes keeps only the time at which the first has crashed.
+        FindingKind::Crash if finding.nodes.len() > 1 => {
+            let crashed = claim(Some(finding));
+            format!("{nodes} {crashed}, one of them at this time")
+        }
         _ => format!("{nodes} {}", claim(Some(finding))),
     }
 }

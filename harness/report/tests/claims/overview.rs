@@ -205,6 +205,20 @@ fn the_story_has_the_last_fault_of_the_node_that_answered_wrongly() {
 }
 
 #[test]
+fn a_node_does_not_take_over_after_it_was_killed() {
+    let operations = [
+        call(500, "n3", "write", json!(1), "ok"),
+        call(1_000, "n3", "write", json!(2), "ok"),
+        call(3_000, "n3", "read", json!(1), "ok"),
+    ];
+    // The sample at 2.1 s has an answer that n1 gave before the kill at 2.01 s.
+    let kill = fault(&json!({"do": "kill", "nodes": ["n1"]}), true);
+    let ([text, ..], _) = reports("register", &operations, &[kill], Some(2_100));
+    let took_over = text.find("2.010 s    n1 took over").expect(&text);
+    assert!(text[took_over..].contains("2.010 s    n1 killed"), "{text}");
+}
+
+#[test]
 fn the_story_has_the_faults_in_effect_and_the_nodes_that_were_down() {
     let operations = [
         call(500, "n3", "write", json!(1), "ok"),
@@ -381,6 +395,42 @@ fn a_pass_warns_of_a_long_outage_that_no_fault_explains() {
     let mut cure = fault(&json!({"do": "kill", "nodes": ["n3"]}), true);
     cure.requested_at.0 = 4_500 * MILLI;
     assert_eq!(warns(1_000..5_000, cure), [true; 3]);
+}
+
+#[test]
+fn a_crash_of_two_nodes_is_told_with_what_came_before_the_first() {
+    let loss = |injection, millis, note: &str| {
+        let mut loss = fault(&json!({"do": "power-loss", "nodes": ["n3"]}), true);
+        loss.kind = testimony_engine::FaultKind::PowerLoss;
+        loss.injection = injection;
+        loss.requested_at = Nanos::from_millis(millis);
+        loss.started_at = Some(loss.requested_at);
+        loss.ended_at = Some(Nanos::from_millis(millis + 500));
+        loss.note = Some(note.to_owned());
+        loss
+    };
+    let sample = Sample {
+        recording: testimony_history::Recording::default(),
+        injections: vec![
+            loss(1, 2_000, "n3 forgot 10 bytes"),
+            loss(2, 6_000, "n3 forgot 20 bytes"),
+        ],
+        status: status(None),
+    };
+    let plan = plan(&SHAPE, &sample);
+    let summary = summary(&SHAPE, &sample);
+    let released = report(&sample, &plan, &summary, None, RunOutcome::Violation);
+    let mut report = Report::from(&released);
+    let nodes = vec!["n1".into(), "n3".into()];
+    let time = Nanos::from_millis(2_600);
+    let crash = Finding::new(FindingKind::Crash, time, nodes, "Both ended.".to_owned());
+    report.run.as_mut().expect("it is a run").findings = vec![crash];
+    let story = recap::story(&report, &|_, _, _| Vec::new());
+    report.run.as_mut().expect("it is a run").recap = &story;
+
+    let text = report.to_text(Layout::new(false));
+    assert!(text.contains("n1 and n3 crashed, one of them"), "{text}");
+    assert!(text.contains("injection 1, one of 2 losses, n3"), "{text}");
 }
 
 #[test]

@@ -151,9 +151,11 @@ pub(crate) fn choose(
 
     let mut chosen = Vec::from_iter(candidates.into_iter().map(|(.., number)| number));
     let mut quoted_kinds = BTreeSet::new();
+    let mut quoted_texts = BTreeSet::new();
     chosen.retain(|&number| {
         let kind = kinds[number].as_str();
-        counts[kind] <= LINES_MAX || quoted_kinds.insert(kind)
+        let is_new_text = quoted_texts.insert(&around[number].text);
+        is_new_text && (counts[kind] <= LINES_MAX || quoted_kinds.insert(kind))
     });
     chosen.truncate(LINES_MAX);
     chosen.sort_by_key(|&number| (around[number].time_ns, number));
@@ -166,7 +168,7 @@ mod tests {
 
     #[test]
     fn a_line_that_recurs_is_quoted_only_with_a_keyword_and_then_once() {
-        let mut around = vec![LogLine::new(3, "snapshot saved")];
+        let mut around = vec![LogLine::new(3, "snapshot saved"); 2];
         for time in 0..10 {
             around.push(LogLine::new(time, &format!("GET /k{time} 200")));
             around.push(LogLine::new(time, &format!("no quorum for entry {time}")));
