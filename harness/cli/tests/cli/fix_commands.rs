@@ -111,6 +111,7 @@ fn a_fix_in_the_scenario_counts_for_a_pack_and_a_regression_but_not_for_a_replay
     change(at, "store.toml", "CACHE=on", "CACHE=off");
     let differs = "store.toml differs in system.start";
     let fixed = typed(at, "confirm red --fixed").exits_with(0);
+    assert!(!fixed.stderr.contains(differs), "it is said once");
     fixed.says(&["FIXED", differs, "next: testimony run"]);
     typed(at, "run store.toml --seed 1")
         .exits_with(0)

@@ -312,15 +312,12 @@ fn test_fix(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutc
     Ok(fields.conclude(arguments, &text, &finding, verdict.next))
 }
 
-/// Brings a recorded plan up to date with its scenario file. Prints and returns what has changed.
+/// Brings a recorded plan up to date with its scenario file. Returns what has changed.
 fn update_to_current_scenario(plan: &mut RunSpec) -> Result<Vec<String>, Failure> {
     let today = TodaysPlan::load(plan, None)?;
     *plan = today.plan;
     if let Some(warning) = &today.warning {
         console::warn(warning);
-    }
-    for remark in &today.remarks {
-        console::progress(remark);
     }
     Ok(today.remarks)
 }
