@@ -383,7 +383,7 @@ impl Review<'_> {
                 results.missing().into_iter().next()?
             }
             _ if !is_drawn => "a run was broken or undecided".to_owned(),
-            _ => format!("more than one run in {FORGIVEN_SHARE} had too few calls or faults"),
+            _ => format!("more than one run in {FORGIVEN_SHARE} tested too little"),
         })
     }
 }
