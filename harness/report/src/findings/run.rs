@@ -29,10 +29,9 @@ use crate::findings::errors::Errors;
 use crate::findings::report::Report;
 use crate::findings::stopped_early::StoppedEarly;
 use crate::findings::virtual_lab::Repetition;
-use crate::scene::fault_span::FaultSpan;
 use crate::words::table::LabelledRow;
 use crate::words::{advice, phrase};
-use injections::{band, trouble_in_words};
+use injections::trouble_in_words;
 use logs::{LogFile, Step};
 
 /// The most reasons that a brief report gives for faults that did not go as planned.
@@ -452,52 +451,6 @@ impl<'a> RunFacts<'a> {
         !gaps.is_empty() && gaps.iter().all(is_symptom)
     }
 
-    /// The injections, counted, in one line: `14 planned, 13 verified, 13 healed, 1 skipped`.
-    pub(crate) fn faults_in_words(&self) -> String {
-        let all = self.summary.all_injections();
-        if all.planned == 0 {
-            return "none planned".to_owned();
-        }
-        let counted = [
-            (all.verified, "verified"),
-            (all.healed, "healed"),
-            (all.skipped, "skipped"),
-            (all.failed, "without effect"),
-            (all.heal_failed, "not healed"),
-        ];
-        let mut words = format!("{} planned", phrase::count(all.planned));
-        for (number, word) in counted.into_iter().filter(|(number, _)| *number > 0) {
-            words.push_str(&format!(", {} {word}", phrase::count(number)));
-        }
-        words
-    }
-
-    /// Describes the data that the nodes lost at the latest power loss. One that came after the end
-    /// of the violation's story cannot have caused it, and is chosen only if all did.
-    pub(crate) fn forgotten(&self) -> Option<String> {
-        let losses = self
-            .injections
-            .iter()
-            .filter(|fault| fault.kind.is_of_power() && fault.verified);
-        let count = losses.clone().count();
-        let end = self.recap.last().map_or(u64::MAX, |step| step.time_ns);
-        let latest = losses.max_by_key(|loss| (loss.requested_at.0 <= end, loss.started_at))?;
-        let is_latest = |outage: &&Outage| outage.injection == latest.injection;
-        let mut outages = Vec::from_iter(self.outages.iter().filter(is_latest).cloned());
-        outages.sort_by(|left, right| left.node.cmp(&right.node));
-        let note = phrase::printable(&match outages[..] {
-            [] => latest.note.clone()?,
-            _ => Outage::in_words(&outages),
-        });
-        Some(match count {
-            1 => note,
-            _ => {
-                let injection = self.injection_in_words(latest.injection);
-                format!("at {injection}, one of {count} losses, {note}; power.jsonl lists all")
-            }
-        })
-    }
-
     fn is_any_alive_at_end(&self, nodes: &[&str]) -> bool {
         let mut last = self
             .status
@@ -779,25 +732,6 @@ impl<'a> RunFacts<'a> {
             "no faults".to_owned()
         } else {
             format!("{} after the warm-up", words.join(", "))
-        }
-    }
-
-    /// The faults as stretches of time. One that was never healed lasts until `end`.
-    pub(crate) fn bands(&self, end: u64) -> Vec<FaultSpan> {
-        self.injections
-            .iter()
-            .map(|injection| band(injection, end, self))
-            .collect()
-    }
-
-    /// The number of an injection, and the event that triggered it, if any.
-    pub(crate) fn injection_in_words(&self, injection: u64) -> String {
-        match self
-            .strikes
-            .and_then(|strikes| strikes.events.get(&injection))
-        {
-            Some(event) => format!("injection {injection}, {}", phrase::printable(event)),
-            None => format!("injection {injection}"),
         }
     }
 }

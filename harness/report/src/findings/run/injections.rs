@@ -1,5 +1,7 @@
-//! Describes injected faults: as time spans for plots, and in sentences if they went wrong.
+//! Describes injected faults: their counts, what they cost, their time spans for plots, and what
+//! went wrong with them.
 
+use testimony_engine::power::Outage;
 use testimony_engine::{FaultKind, InjectionRecord, InjectionTrouble, Trouble};
 
 use super::RunFacts;
@@ -9,9 +11,76 @@ use crate::words::{links, phrase};
 /// The most injections that are named for one reason. The others are counted.
 const NAMED_MAX: usize = 5;
 
+impl RunFacts<'_> {
+    /// The injections, counted, in one line: `14 planned, 13 verified, 13 healed, 1 skipped`.
+    pub(crate) fn faults_in_words(&self) -> String {
+        let all = self.summary.all_injections();
+        if all.planned == 0 {
+            return "none planned".to_owned();
+        }
+        let counted = [
+            (all.verified, "verified"),
+            (all.healed, "healed"),
+            (all.skipped, "skipped"),
+            (all.failed, "without effect"),
+            (all.heal_failed, "not healed"),
+        ];
+        let mut words = format!("{} planned", phrase::count(all.planned));
+        for (number, word) in counted.into_iter().filter(|(number, _)| *number > 0) {
+            words.push_str(&format!(", {} {word}", phrase::count(number)));
+        }
+        words
+    }
+
+    /// Describes the data that the nodes lost at the latest power loss. One that came after the end
+    /// of the violation's story cannot have caused it, and is chosen only if all did.
+    pub(crate) fn forgotten(&self) -> Option<String> {
+        let losses = self
+            .injections
+            .iter()
+            .filter(|fault| fault.kind.is_of_power() && fault.verified);
+        let count = losses.clone().count();
+        let end = self.recap.last().map_or(u64::MAX, |step| step.time_ns);
+        let latest = losses.max_by_key(|loss| (loss.requested_at.0 <= end, loss.started_at))?;
+        let is_latest = |outage: &&Outage| outage.injection == latest.injection;
+        let mut outages = Vec::from_iter(self.outages.iter().filter(is_latest).cloned());
+        outages.sort_by(|left, right| left.node.cmp(&right.node));
+        let note = phrase::printable(&match outages[..] {
+            [] => latest.note.clone()?,
+            _ => Outage::in_words(&outages),
+        });
+        Some(match count {
+            1 => note,
+            _ => {
+                let injection = self.injection_in_words(latest.injection);
+                format!("at {injection}, one of {count} losses, {note}; power.jsonl lists all")
+            }
+        })
+    }
+
+    /// The faults as stretches of time. One that was never healed lasts until `end`.
+    pub(crate) fn bands(&self, end: u64) -> Vec<FaultSpan> {
+        self.injections
+            .iter()
+            .map(|injection| band(injection, end, self))
+            .collect()
+    }
+
+    /// The number of an injection, and the event that triggered it, if any.
+    pub(crate) fn injection_in_words(&self, injection: u64) -> String {
+        match self
+            .strikes
+            .and_then(|strikes| strikes.events.get(&injection))
+        {
+            Some(event) => format!("injection {injection}, {}", phrase::printable(event)),
+            None => format!("injection {injection}"),
+        }
+    }
+}
+
 /// Converts an injected fault into the labelled time span that plots shade. A fault that was never
 /// healed lasts until `run_end`.
-pub(super) fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) -> FaultSpan {
+fn band(fault: &InjectionRecord, run_end: u64, run: &RunFacts<'_>) -> FaultSpan {
     let from = fault.started_at.unwrap_or(fault.requested_at).0;
     let to = match fault.ended_at {
         Some(ended) => ended.0.max(from),
