@@ -83,8 +83,10 @@ impl ReservedPort {
         let address = (Ipv4Addr::LOCALHOST, FIRST_PORT + place).into();
         let trial = TcpSocket::new_v4()?;
         trial.bind(address)?;
-        // A child that another thread starts just now keeps this socket until its `exec`.
+        // A child that another thread starts just now keeps this socket until its `exec`, and a
+        // listener may set either option to bind beside it.
         trial.set_reuseaddr(true)?;
+        trial.set_reuseport(true)?;
         Ok(ReservedPort {
             address,
             _claim: twin,
