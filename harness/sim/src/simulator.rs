@@ -24,6 +24,7 @@ pub struct Simulator {
     run: fn(Simulation<'_>) -> Result<SimRun, SimError>,
     guarantees: fn(&RunSpec) -> Guarantees,
     watcher: Option<&'static dyn RunWatcher>,
+    is_interrupted: fn() -> bool,
 }
 
 impl Simulator {
@@ -34,6 +35,7 @@ impl Simulator {
             protocols::guarantees(&plan.target, &first_setup(plan)).unwrap_or_default()
         },
         watcher: None,
+        is_interrupted: || false,
     };
 
     /// The target of a plan whose protocol exists only in a user's test.
@@ -45,6 +47,7 @@ impl Simulator {
             run: |simulation| run_replica::<R>(simulation, Vocabulary::OF_STORE),
             guarantees: |plan| Guarantees::declared_by::<R>(&first_setup(plan)),
             watcher: None,
+            is_interrupted: || false,
         }
     }
 
@@ -55,6 +58,7 @@ impl Simulator {
             run: |simulation| run_replica::<R>(simulation, Vocabulary::of_own::<O>()),
             guarantees: |plan| Guarantees::declared_by::<R>(&first_setup(plan)),
             watcher: None,
+            is_interrupted: || false,
         }
     }
 
@@ -72,6 +76,7 @@ impl Simulator {
             plan,
             options: SimOptions::default(),
             observer: Some(observer),
+            is_interrupted: self.is_interrupted,
         });
     }
 
@@ -81,6 +86,16 @@ impl Simulator {
     pub fn watched_by(self, watcher: &'static dyn RunWatcher) -> Self {
         Simulator {
             watcher: Some(watcher),
+            ..self
+        }
+    }
+
+    /// The same simulator, whose runs heal their faults and end once `is_interrupted` says so.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn interrupted_by(self, is_interrupted: fn() -> bool) -> Self {
+        Simulator {
+            is_interrupted,
             ..self
         }
     }
@@ -95,6 +110,7 @@ impl Simulator {
                 plan,
                 options,
                 observer,
+                is_interrupted: self.is_interrupted,
             })
         };
         match self.watcher {
@@ -139,6 +155,7 @@ struct Simulation<'a> {
     plan: &'a RunSpec,
     options: SimOptions,
     observer: Option<Observer>,
+    is_interrupted: fn() -> bool,
 }
 
 impl Task for Simulation<'_> {
@@ -156,15 +173,22 @@ fn run_replica<R: Replica>(
     let plan = simulation.plan;
     let mut cores = TypedCores::<R>::new(plan, vocabulary);
     cores.observer = simulation.observer;
-    let run = perform(plan, &cores, simulation.options);
+    let run = perform(plan, &cores, simulation.options, simulation.is_interrupted);
     drop(cores);
     ambient::leave_node();
     run
 }
 
-fn perform(plan: &RunSpec, cores: &dyn Cores, options: SimOptions) -> Result<SimRun, SimError> {
+fn perform(
+    plan: &RunSpec,
+    cores: &dyn Cores,
+    options: SimOptions,
+    is_interrupted: fn() -> bool,
+) -> Result<SimRun, SimError> {
     let bug = plan.bug.as_deref().map(bug).transpose()?;
-    World::new(plan, cores, bug, options)?.perform()
+    let mut world = World::new(plan, cores, bug, options)?;
+    world.is_interrupted = is_interrupted;
+    world.perform()
 }
 
 /// The bug of this name. An unknown name is an error, since the run would pass with no bug planted.

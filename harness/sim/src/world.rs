@@ -107,6 +107,8 @@ pub(super) struct World<'a> {
     started: bool,
     finished: bool,
     until_breach: bool,
+    /// Whether the user wants the run to end early. It is asked at each poll.
+    pub(super) is_interrupted: fn() -> bool,
     broke_off: Option<BreakOff>,
     breakpoint: Option<Breakpoint>,
     standstill: Option<Standstill>,
@@ -270,6 +272,7 @@ impl<'a> World<'a> {
             faults_began: None,
             started: false,
             finished: false,
+            is_interrupted: || false,
             broke_off: None,
             breakpoint: None,
             standstill: None,
@@ -438,6 +441,11 @@ impl<'a> World<'a> {
             self.started = true;
             self.signals.push_back(Signal::Started);
             self.signals.push_back(Signal::Status(status));
+        }
+        if self.started && (self.is_interrupted)() {
+            // Tell the conductor only once, since it would skip the healing at a second interrupt.
+            self.is_interrupted = || false;
+            self.signals.push_back(Signal::Interrupted);
         }
         if self.polls.is_multiple_of(COMPARE_EVERY) {
             self.compare_states();

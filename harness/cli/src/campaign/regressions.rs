@@ -27,7 +27,7 @@ use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use crate::shell::{console, program};
-pub(crate) use file::{Regression, path_of};
+pub(crate) use file::{KIND, Regression, path_of};
 
 /// The folder of the regressions, relative to the working directory.
 pub(crate) const FOLDER: &str = "testimony-regressions";

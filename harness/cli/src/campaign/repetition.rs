@@ -30,6 +30,7 @@ use crate::campaign::sweep::{Jobs, Perform, Place, StopRule, Sweep, Wanted};
 use crate::campaign::views::files::ResultFiles;
 use crate::campaign::workers::{self, StopRequest, Workers};
 use crate::files::disk;
+use crate::files::disk::scratch::ScratchFolder;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::judge::decided_run::DecidedRun;
@@ -150,7 +151,7 @@ impl Repetition<'_> {
 
         // At most one run is kept, so record them in a temporary folder.
         disk::make_out(self.out)?;
-        let scratch = tempfile::tempdir_in(self.out)?;
+        let scratch = ScratchFolder::new_in(self.out)?;
         let runner = self.quiet_runner(scratch.path());
         let workers = Workers::in_processes(runner, self.earlier.clone(), sweep.jobs.count);
 

@@ -17,6 +17,7 @@ use testimony_engine::{LabKind, NodeSource, Plan, RunSpec};
 
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
+use crate::files::disk::scratch::ScratchFolder;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::runner::Runner;
@@ -202,7 +203,7 @@ impl<'a> Workers<'a> {
         // Pass the task in a file, but the secrets in the environment, to keep them off the disk.
         let mut worker_plan = plan.clone();
         let secrets = secrets::settle(&mut worker_plan)?;
-        let temp_dir = tempfile::tempdir()?;
+        let temp_dir = ScratchFolder::new()?;
         let folder = temp_dir.path();
         write_work_order(folder, &self.order(id, &worker_plan, job))?;
         let mut command = worker_command(folder)?;
@@ -217,7 +218,8 @@ impl<'a> Workers<'a> {
 
         // Prune old recordings here, because the child leaves that to its parent.
         if let Some(recording) = result.folder() {
-            self.runner().runs.make_room(Path::new(recording));
+            let runs = &mut self.runner().runs;
+            runs.make_room(Path::new(recording), &result.signatures);
         }
         Ok(result)
     }
@@ -337,6 +339,7 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
         to_the_end: order.to_the_end,
         repeats_findings: order.repeats_findings,
         require_recovery: order.require_recovery,
+        interrupts_simulations: true,
         ..Runner::new(order.runs, &order.limits)
     };
     let earlier = order.earlier.and_then(|path| RunFolder::open(&path).ok());

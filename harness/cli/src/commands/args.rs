@@ -198,6 +198,22 @@ impl Command {
         };
         (std::slice::from_mut(run), out)
     }
+
+    /// The files that the command reads and must not write, other than its runs. The results of
+    /// `--earlier` are not among them, since a hunt's own may replace them.
+    pub(crate) fn other_inputs(&self) -> Vec<PathBuf> {
+        let input = match self {
+            Command::Merge(args) => return args.files.clone(),
+            Command::Init(args) => return args.from.iter().map(PathBuf::from).collect(),
+            Command::Check(CheckArguments { reading, .. })
+            | Command::Shrink(ShrinkArguments { reading, .. })
+            | Command::Convert(ConvertArguments { reading, .. }) => reading.reading_file.clone(),
+            Command::Run(args) => args.choice().scenario(),
+            Command::Hunt(args) => args.choice().scenario(),
+            _ => None,
+        };
+        Vec::from_iter(input)
+    }
 }
 
 #[derive(Clone, Debug, Args)]
@@ -329,6 +345,9 @@ pub(crate) struct ConvertArguments {
     /// Sort the events by time.
     #[arg(long)]
     pub(crate) sort_by_time: bool,
+    /// Replace the output even if it is not marked as a conversion, as a table never is.
+    #[arg(long)]
+    pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) reading: Reading,
     #[command(flatten)]

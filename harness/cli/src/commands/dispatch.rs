@@ -35,6 +35,8 @@ use crate::commands::fixing::{self, bisect, confirm, keep};
 use crate::commands::histories::{check, convert, explain, follow, shrink};
 use crate::commands::terminal::{Diagnostics, error_object};
 use crate::commands::{doctor, init, maelstrom, manual, targets};
+use crate::files::disk::output;
+use crate::files::history_file::history_in;
 use crate::files::run_folder::PAGE;
 use crate::files::{browser, pack};
 use crate::running::runner;
@@ -55,6 +57,9 @@ pub fn main() -> ExitCode {
     subscribe(&arguments.command);
 
     let failure = match unpack_and_dispatch(&mut arguments) {
+        Ok(0) if terminal::has_lost_answer() => {
+            return ExitCode::from(RunOutcome::Broken.exit_code());
+        }
         Ok(code) => return ExitCode::from(code),
         Err(failure) => failure,
     };
@@ -74,10 +79,13 @@ pub fn main() -> ExitCode {
 /// Unpacks the packed runs that the command names, and runs it. With `--open`, a browser then shows
 /// its page.
 fn unpack_and_dispatch(arguments: &mut Arguments) -> Result<u8, Failure> {
+    let mut inputs = arguments.command.other_inputs();
     let (runs, out) = arguments.command.runs_mut();
     for run in runs {
+        inputs.push(history_in(run));
         pack::open(run, out)?;
     }
+    output::protect(&inputs);
 
     let page = match &arguments.command {
         Command::Run(RunArguments {
@@ -90,8 +98,10 @@ fn unpack_and_dispatch(arguments: &mut Arguments) -> Result<u8, Failure> {
         {
             storage.out.join("latest").join(PAGE)
         }
-        Command::Hunt(hunt) if hunt.storage.open && !arguments.inside => {
-            ResultFiles::usual_page(&hunt.storage.out, hunt.shard)
+        Command::Hunt(hunt) if hunt.storage.open && !hunt.dry_run && !arguments.inside => {
+            // The hunt may be another process, which claims the same files once these are dropped.
+            let files = ResultFiles::claim_for_hunt(&hunt.storage.out, hunt.shard)?;
+            files.page.unwrap_or_default()
         }
         _ => return dispatch(arguments),
     };
@@ -100,7 +110,7 @@ fn unpack_and_dispatch(arguments: &mut Arguments) -> Result<u8, Failure> {
 
 fn parse_or_exit(words: &[OsString]) -> Arguments {
     let matches = grouped(Arguments::command()).try_get_matches();
-    let error = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
+    let mut error = match matches.and_then(|matches| Arguments::from_arg_matches(&matches)) {
         Ok(arguments) => return arguments,
         Err(error) => error,
     };
@@ -114,9 +124,16 @@ fn parse_or_exit(words: &[OsString]) -> Arguments {
         && words.iter().any(|word| word == "-h")
         && let Err(help) = shortened(Arguments::command()).try_get_matches()
     {
-        help.exit()
+        error = help;
     }
-    error.exit()
+    if let Err(lost) = error.print()
+        && !error.use_stderr()
+        && lost.kind() != std::io::ErrorKind::BrokenPipe
+    {
+        eprintln!("error: standard output cannot be written: {lost}");
+        std::process::exit(RunOutcome::Broken.exit_code().into());
+    }
+    std::process::exit(error.exit_code())
 }
 
 /// The start of an error of clap, which names the argument. Tips and the usage follow it.
@@ -165,7 +182,7 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
             testimony_lab::compose::serve_as_sidecar(std::io::stdin().lock(), std::io::stdout())?;
             Ok(0)
         }
-        Command::Virtual => runner::real::run_in_the_box().map(|()| 0),
+        Command::Virtual => runner::real::run_in_the_box(),
         Command::Worker(worker) => workers::work(&worker.folder, arguments.inside),
         Command::Shard(arguments) => shard::run(arguments),
         Command::Try if arguments.inside => doctor::try_out(),

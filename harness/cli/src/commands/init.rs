@@ -1,6 +1,6 @@
 //! `testimony init`: a commented scenario to start from.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::Write;
 use std::path::Path;
 
@@ -13,6 +13,8 @@ use testimony_report::RunOutcome;
 use crate::answer::{Answer, NextStep};
 use crate::commands::args::{InitArguments, InitKind};
 use crate::commands::terminal;
+use crate::files::disk;
+use crate::files::disk::output::{self, Kind};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -63,6 +65,13 @@ const PACKAGE: &[(&str, &str)] = package![
 ];
 const PACKAGE_FOLDER: &str = "testimony_client";
 
+/// What `init` writes is there to be edited, and so is the user's from then on.
+const TEMPLATE: Kind = Kind {
+    name: "empty",
+    is_ours: |_| false,
+    remedy: output::NAME_ANOTHER,
+};
+
 #[derive(Serialize)]
 struct InitJson {
     /// The files that were written for you to fill in, the scenario first.
@@ -72,6 +81,8 @@ struct InitJson {
 /// Writes the scenario and what it needs, and never overwrites a file.
 pub(crate) fn run(arguments: &InitArguments) -> Result<RunOutcome, Failure> {
     let path = &arguments.file;
+    output::check(path, TEMPLATE)?;
+
     let kind = arguments.target;
     let (text, advice) = match &arguments.from[..] {
         [] => (scenario(kind), first_step(kind).to_owned()),
@@ -128,11 +139,10 @@ fn create_schema_if_missing(scenario_path: &Path) -> Result<(), Failure> {
 }
 
 fn create(path: &Path, text: &str) -> Result<(), Failure> {
-    let folder = path.parent().map_or(Ok(()), fs::create_dir_all);
-    let made = folder.and_then(|()| OpenOptions::new().write(true).create_new(true).open(path));
-    made.and_then(|mut file| file.write_all(text.as_bytes()))
+    fs::create_dir_all(disk::folder_of(path))
         .with_context(|| format!("{} cannot be written", path.display()))
-        .map_err(Failure::usage)
+        .map_err(Failure::usage)?;
+    output::write(path, TEMPLATE, |out| out.write_all(text.as_bytes()))
 }
 
 fn first_step(kind: InitKind) -> &'static str {

@@ -29,9 +29,13 @@ pub(crate) fn test(arguments: &MaelstromTest) -> Result<RunOutcome, Failure> {
     let draft = draft(arguments)?;
     let run = run_arguments(arguments)?;
     // No hunt follows a pass, since `hunt` does not take Maelstrom's options.
-    run::sweep(&run, &draft, None, &mut Output::new("run", &run), |_, _| {
-        None
-    })
+    run::sweep(
+        &run,
+        &draft,
+        None,
+        &mut Output::new("run", &run)?,
+        |_, _| None,
+    )
 }
 
 /// The equivalent arguments of `testimony run`. Maelstrom's `--time-limit` is the length of the

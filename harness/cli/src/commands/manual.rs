@@ -6,6 +6,7 @@ use std::fs;
 
 use anyhow::{Context, anyhow};
 use clap::CommandFactory;
+use clap_mangen::Man;
 use serde::Serialize;
 use testimony_report::RunOutcome;
 
@@ -14,7 +15,14 @@ use crate::commands::args::{
     Arguments, CompletionsArguments, FormatArgs, ManArguments, ManualArguments,
 };
 use crate::commands::terminal;
+use crate::files::disk::output::{self, Kind};
 use crate::shell::failure::Failure;
+
+const MAN_PAGE: Kind = Kind {
+    name: "a man page that Testimony wrote",
+    is_ours: |file| output::start_of(file).contains("\n.TH testimony"),
+    remedy: output::NAME_ANOTHER_FOLDER,
+};
 
 /// `manual/` is a link to `docs/`, and `pages/` has a link to each folder of pages that stands
 /// beside its code. `cargo package` follows these links, so the package holds every page.
@@ -281,16 +289,30 @@ pub(crate) fn completions(arguments: &CompletionsArguments) -> Result<RunOutcome
 
 /// Prints the man page, or writes all of them.
 pub(crate) fn man(arguments: &ManArguments) -> Result<RunOutcome, Failure> {
-    let program = Arguments::command().disable_help_subcommand(true);
-    let mut page = String::new();
-    match &arguments.out {
-        None => page = terminal::text_of(|out| clap_mangen::Man::new(program).render(out))?,
-        Some(folder) => fs::create_dir_all(folder)
-            .and_then(|()| clap_mangen::generate_to(program, folder))
-            .with_context(|| format!("the man pages cannot be written to {}", folder.display()))
-            .map_err(Failure::usage)?,
+    let mut program = Arguments::command().disable_help_subcommand(true);
+    let Some(folder) = &arguments.out else {
+        let page = terminal::text_of(|out| Man::new(program).render(out))?;
+        return print(arguments.format, &page);
+    };
+
+    program.build();
+    let mut pages = Vec::new();
+    let mut commands = vec![&program];
+    while let Some(command) = commands.pop() {
+        let page = Man::new(command.clone());
+        let path = folder.join(page.get_filename());
+        output::check(&path, MAN_PAGE)?;
+        pages.push((path, page));
+        commands.extend(command.get_subcommands().filter(|sub| !sub.is_hide_set()));
     }
-    print(arguments.format, &page)
+
+    fs::create_dir_all(folder)
+        .with_context(|| format!("the man pages cannot be written to {}", folder.display()))
+        .map_err(Failure::usage)?;
+    for (path, page) in pages {
+        output::write(&path, MAN_PAGE, |out| page.render(out))?;
+    }
+    print(arguments.format, "")
 }
 
 #[cfg(test)]

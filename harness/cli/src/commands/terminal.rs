@@ -8,7 +8,7 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 
-use anyhow::Context;
+use anyhow::anyhow;
 use clap::ColorChoice;
 use indicatif::{ProgressBar, ProgressStyle};
 use rustix::fs::FileType;
@@ -25,6 +25,7 @@ use crate::shell::program;
 static GLOBAL_ARGS: OnceLock<GlobalArgs> = OnceLock::new();
 static CURRENT_BAR: Mutex<Option<ProgressBar>> = Mutex::new(None);
 static HAS_ANSWERED: AtomicBool = AtomicBool::new(false);
+static HAS_LOST_ANSWER: AtomicBool = AtomicBool::new(false);
 
 /// Installs the terminal as the console, with the user's options for colour and verbosity.
 pub(crate) fn adopt(global_args: GlobalArgs) {
@@ -131,15 +132,22 @@ pub(crate) fn verbatim(
     HAS_ANSWERED.store(true, Ordering::Relaxed);
     let mut out = BufWriter::new(io::stdout().lock());
     match write(&mut out).and_then(|()| out.flush()) {
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
-        written => written
-            .context("standard output cannot be written")
-            .map_err(Failure::Broken),
+        Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
+            HAS_LOST_ANSWER.store(true, Ordering::Relaxed);
+            let error = anyhow!(error).context("standard output cannot be written");
+            Err(Failure::Broken(error))
+        }
+        _ => Ok(()),
     }
 }
 
-/// Writes a verdict to stdout, and only warns if that fails, so that the exit code still gives the
-/// verdict.
+/// Whether a write to stdout has failed. The command then must not exit with 0.
+pub(crate) fn has_lost_answer() -> bool {
+    HAS_LOST_ANSWER.load(Ordering::Relaxed)
+}
+
+/// Writes a verdict to stdout, and only warns if that fails, so that the exit code still tells of a
+/// violation.
 pub(crate) fn verdict(text: &str) {
     console::warn_on_error(answer(text));
 }

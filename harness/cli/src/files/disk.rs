@@ -1,38 +1,69 @@
 //! Files that this program writes, and the room that they take.
 
-use std::fs::{self, File};
+pub(crate) mod output;
+pub(crate) mod scratch;
+
+use std::fs::{self, File, Metadata};
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
+use rustix::fs::Access;
 
 use crate::shell::failure::Failure;
+use scratch::ScratchFile;
 
-/// Writes a whole file; an error names it.
+/// Writes a file in a folder of our own; [`output::write`] is for those that a user names. The file
+/// takes its name only when it is whole. An error names it.
 pub(crate) fn write_to(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), Failure> {
-    let written = File::create(path).and_then(|file| {
-        let mut out = BufWriter::new(file);
+    let written = ScratchFile::new_in(folder_of(path)).and_then(|fresh| {
+        // Renaming would ignore that the old file is read-only, or closed to other users.
+        if let Ok(old) = fs::metadata(path) {
+            rustix::fs::access(path, Access::WRITE_OK)?;
+            if old.permissions() != fresh.file.metadata()?.permissions() {
+                fresh.file.set_permissions(old.permissions())?;
+            }
+        }
+
+        let mut out = BufWriter::new(fresh.file.try_clone()?);
         write(&mut out)?;
-        out.flush()
+        out.flush()?;
+        fresh.keep_as(path)
     });
     written
         .with_context(|| format!("{} cannot be written", path.display()))
         .map_err(Failure::Broken)
 }
 
-/// Makes the folder that runs are written into, unless it exists. Git is told to ignore a new
-/// folder with the usual name. One that the user has named may be meant for a commit.
+/// Makes the folder that runs are written into, unless it exists, and clears up after killed
+/// commands. Git is told to ignore a new folder with the usual name. One that the user has named
+/// may be meant for a commit.
 pub(crate) fn make_out(out: &Path) -> io::Result<()> {
     let is_new = !out.exists();
     fs::create_dir_all(out)?;
     if is_new && out == Path::new("runs") {
         fs::write(out.join(".gitignore"), "*\n")?;
     }
+
+    scratch::sweep(out);
+    scratch::sweep(&std::env::temp_dir());
     Ok(())
+}
+
+/// The folder that holds a file.
+pub(crate) fn folder_of(file: &Path) -> &Path {
+    match file.parent() {
+        Some(parent) if parent != Path::new("") => parent,
+        _ => Path::new("."),
+    }
+}
+
+fn is_same_file(one: &Metadata, other: &Metadata) -> bool {
+    one.dev() == other.dev() && one.ino() == other.ino()
 }
 
 /// The bytes of the disk that a file or folder takes, as far as it can be read. Links are not

@@ -13,6 +13,8 @@ use tar::{Archive, Builder, EntryType, Header};
 use xxhash_rust::xxh64::Xxh64;
 
 use crate::files::disk;
+use crate::files::disk::output::{self, Kind};
+use crate::files::disk::scratch::ScratchFolder;
 use crate::files::run_folder::{RunEnd, SUMMARY};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -29,6 +31,12 @@ const HEADER_BYTES_MAX: u64 = 65_536;
 /// The permission bits that a pack keeps. Set-user-ID and the like are dropped.
 const KEPT_PERMISSIONS: u32 = 0o777;
 const OWNER_READ_WRITE: u32 = 0o600;
+
+pub(crate) const KIND: Kind = Kind {
+    name: "a pack that Testimony wrote",
+    is_ours: |file| is_written_by_us(file).unwrap_or(false),
+    remedy: output::NAME_ANOTHER,
+};
 
 /// The files of a run, by their paths in its folder.
 #[derive(Default)]
@@ -203,6 +211,28 @@ fn is_pack(path: &Path) -> io::Result<bool> {
     Ok(header.as_gnu().is_some() || header.as_ustar().is_some())
 }
 
+/// Whether a file holds a run as [`archive`] writes it, and not as `tar` would: without times.
+fn is_written_by_us(file: File) -> io::Result<bool> {
+    let mut archive = Archive::new(GzDecoder::new(file));
+    // Raw entries spare reading a long name whole. Such a name stands in the entry before its own.
+    for entry in archive.entries()?.raw(true) {
+        let mut entry = entry?;
+        if entry.header().mtime()? != 0 {
+            return Ok(false);
+        }
+        let mut name = entry.path_bytes().into_owned();
+        if entry.header().entry_type().is_gnu_longname() {
+            name.clear();
+            (&mut entry).take(HEADER_BYTES_MAX).read_to_end(&mut name)?;
+            name.pop();
+        }
+        if name.ends_with(b"/plan.toml") {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
     let name = pack.file_name().unwrap_or_default().to_string_lossy();
     let name = name.trim_end_matches(EXTENSION);
@@ -211,7 +241,7 @@ fn unpack(pack: &Path, out: &Path) -> Result<PathBuf> {
         return Ok(run);
     }
     disk::make_out(out)?;
-    let fresh = tempfile::tempdir_in(out)?;
+    let fresh = ScratchFolder::new_in(out)?;
     let mut source = GzDecoder::new(io::BufReader::new(File::open(pack)?));
     extract(&mut source, fresh.path())?;
     // Read past the end of the archive, so that gzip verifies its checksum.

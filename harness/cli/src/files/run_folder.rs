@@ -92,6 +92,19 @@ pub(crate) struct RunEnd {
     /// The working directory of the original run, to which the plan's relative paths refer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) called_in: Option<String>,
+    /// The lack of space or descriptors that ended a run of real programs.
+    #[serde(skip)]
+    pub(crate) shortage: Option<String>,
+    /// What a simulation has recorded, if that could not be written to its folder.
+    #[serde(skip)]
+    pub(crate) unsaved: Option<Unsaved>,
+}
+
+/// The parts of a recording that decide its verdict.
+#[derive(Debug)]
+pub(crate) struct Unsaved {
+    pub(crate) history: Vec<u8>,
+    pub(crate) injections: Vec<InjectionRecord>,
 }
 
 impl RunEnd {
@@ -271,13 +284,6 @@ impl RunFolder {
     /// Writes a small file whole.
     pub(crate) fn write(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
         write_to(&self.file(name), |out| out.write_all(content))
-    }
-
-    /// Replaces a file atomically, so that a full disk leaves the old one intact.
-    pub(crate) fn replace(&self, name: &str, content: &[u8]) -> Result<(), Failure> {
-        let fresh = format!(".{name}");
-        self.write(&fresh, content)?;
-        Ok(fs::rename(self.file(&fresh), self.file(name))?)
     }
 
     /// Writes `summary.json`.

@@ -1,11 +1,13 @@
-//! The folder that holds run folders, which is pruned so that it never fills a disk.
+//! The folder that holds run folders, which is pruned so that it does not fill a disk.
 //!
 //! Only a folder with a [`MARK`] is ever removed, and only while it is as its run left it. No link
 //! is followed. So the user's own files are never removed, nor is a run that was stored without a
-//! limit. The mark is locked while its run is in use.
+//! limit. A red run loses only its nodes' data, unless its command has kept another run with the
+//! same findings. The mark is locked while its run is in use.
 
 mod contents;
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
@@ -23,6 +25,8 @@ use contents::MARK;
 const LIMIT: u64 = 5_000_000_000;
 /// The most bytes of nodes' data that are kept for one run.
 const DATA_MAX: u64 = 1_000_000_000;
+/// The mark of a red run that shows nothing new, in place of its outcome.
+const REPEAT: &str = "repeat";
 
 /// Where run folders go, and which of them are kept.
 #[derive(Clone, Debug, Default)]
@@ -45,6 +49,9 @@ pub(crate) struct Runs {
     taken: Option<u64>,
     /// Whether this is a worker process, which leaves pruning to its parent.
     is_of_a_worker: bool,
+    /// The signatures of the violations in the red runs that this command has kept.
+    #[serde(skip)]
+    kept_findings: BTreeSet<String>,
 }
 
 /// Keeps a run's folder from being removed, also by other processes.
@@ -94,6 +101,7 @@ impl Runs {
             keeps_data: false,
             taken: None,
             is_of_a_worker: false,
+            kept_findings: BTreeSet::new(),
         }
     }
 
@@ -102,6 +110,7 @@ impl Runs {
         Runs {
             out: self.out.clone(),
             is_of_a_worker: true,
+            kept_findings: BTreeSet::new(),
             ..*self
         }
     }
@@ -122,7 +131,13 @@ impl Runs {
     }
 
     /// Ends a run: removes its nodes' data unless they are needed, and prunes older runs.
-    pub(crate) fn end(&mut self, folder: &RunFolder, outcome: RunOutcome) {
+    /// `findings` are the signatures of its violations.
+    pub(crate) fn end(
+        &mut self,
+        folder: &RunFolder,
+        outcome: RunOutcome,
+        findings: &BTreeSet<String>,
+    ) {
         if !self.keeps_data {
             prune_data(folder.path(), outcome, DATA_MAX);
         }
@@ -130,16 +145,22 @@ impl Runs {
             return;
         }
         contents::record(folder);
-        // If this write fails, the run does not count as a pass, and is only kept longer.
-        let _ = folder.write(MARK, outcome.name().as_bytes());
+        mark(folder.path(), outcome.name());
         if !self.is_of_a_worker {
-            self.make_room(folder.path());
+            self.make_room(folder.path(), findings);
         }
     }
 
     /// Counts a run that is over, and removes older ones if the folder is too full.
-    pub(crate) fn make_room(&mut self, run: &Path) {
+    pub(crate) fn make_room(&mut self, run: &Path, findings: &BTreeSet<String>) {
         let Some(limit) = self.limit else { return };
+        if has_mark(run, &[RunOutcome::Violation.name()]) {
+            if !findings.is_empty() && findings.is_subset(&self.kept_findings) {
+                mark(run, REPEAT);
+            }
+            self.kept_findings.extend(findings.iter().cloned());
+        }
+
         let taken = match self.taken {
             Some(taken) => taken + disk::size(run),
             None => size(&self.prunable_runs()),
@@ -165,8 +186,8 @@ impl Runs {
     }
 
     /// Frees disk space if the runs exceed a size limit, and returns the bytes still used. It
-    /// removes passed runs first, then nodes' data, and then other runs, each oldest first and
-    /// never `newest`.
+    /// removes passed runs first, then nodes' data, and then the runs that show no finding of
+    /// their own, each oldest first and never `newest`.
     fn prune(&self, newest: &Path, user_limit: u64, disk_limit: u64) -> u64 {
         // Spare a folder that has changed since its run, because it may hold the user's own files.
         let mut runs = self.prunable_runs();
@@ -219,19 +240,26 @@ impl Runs {
 impl PruneStage {
     /// Removes what this stage removes of a run, unless the run is in use. Returns the bytes freed.
     fn remove_from(self, run: &Path) -> u64 {
-        let mark = run.join(MARK);
-        let Some(_locked) = File::open(&mark)
+        let Some(_locked) = File::open(run.join(MARK))
             .ok()
             .filter(|mark| mark.try_lock().is_ok())
         else {
             return 0;
         };
-        let passed = fs::read(mark).is_ok_and(|word| word == RunOutcome::Pass.name().as_bytes());
-        match self {
-            PruneStage::Passes if !passed => 0,
-            PruneStage::Passes | PruneStage::Others => remove(&[run.to_owned()]),
-            PruneStage::Data => remove(&data(run)),
+        // A run that was killed has an empty mark. It stays, since it may be red.
+        let removable: &[&str] = match self {
+            PruneStage::Data => return remove(&data(run)),
+            PruneStage::Passes => &[RunOutcome::Pass.name()],
+            PruneStage::Others => &[
+                REPEAT,
+                RunOutcome::Undecided.name(),
+                RunOutcome::Broken.name(),
+            ],
+        };
+        if !has_mark(run, removable) {
+            return 0;
         }
+        remove(&[run.to_owned()])
     }
 
     fn in_words(self, count: u64) -> String {
@@ -239,9 +267,19 @@ impl PruneStage {
         match self {
             PruneStage::Passes => format!("{runs} that passed"),
             PruneStage::Data => format!("the nodes' data of {runs}"),
-            PruneStage::Others => format!("{runs} that did not pass"),
+            PruneStage::Others => format!("{runs} without a finding of their own"),
         }
     }
+}
+
+/// Writes the mark in place, since a [`Hold`] locks that very file. If this fails, the mark is
+/// empty and the run stays.
+fn mark(run: &Path, word: &str) {
+    let _ = fs::write(run.join(MARK), word);
+}
+
+fn has_mark(run: &Path, words: &[&str]) -> bool {
+    fs::read_to_string(run.join(MARK)).is_ok_and(|word| words.contains(&word.as_str()))
 }
 
 /// Removes the nodes' data if the run passed, or if they take more than `most` bytes.

@@ -23,9 +23,10 @@ use testimony_report::{Figures, LogFile, Report, RunOutcome, json, power, recap}
 use testimony_sim::Simulator;
 
 use crate::answer::{Answer, NextStep};
-use crate::files::history_file::HistoryFile;
+use crate::files::history_file::{HistoryFile, history_in};
 use crate::files::reading::options::Reading;
 use crate::files::run_folder::{PAGE, RunArtifacts, RunFolder, model};
+use crate::files::source::Source;
 use crate::judge::judged_history::JudgedHistory;
 use crate::judge::own_coverage::OwnCoverage;
 use crate::judge::{losses, run_facts};
@@ -122,7 +123,14 @@ impl DecidedRun {
             model_folder: model::folder(folder.path(), &artifacts.plan),
             ..as_recorded(&artifacts.plan)
         };
-        let file = HistoryFile::load(folder.path(), &reading)?;
+        let file = match artifacts.run_end.unsaved.take() {
+            None => HistoryFile::load(folder.path(), &reading)?,
+            Some(unsaved) => {
+                artifacts.injections = unsaved.injections;
+                let name = history_in(folder.path()).display().to_string();
+                HistoryFile::read_lines(name, Source::of_bytes(unsaved.history), &reading)?
+            }
+        };
         let limits = if has_fixed_bytes(&artifacts.plan) {
             &limits.for_fixed_bytes()
         } else {

@@ -3,8 +3,9 @@
 mod excused;
 mod page;
 
+pub(crate) mod evidence_files;
+
 use std::borrow::Cow;
-use std::io::Write;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,7 +13,6 @@ use testimony_checker::Verdict;
 use testimony_history::{Event, Promise, Property};
 use testimony_report::{Abridger, ExcusedAnswers, Report, Tally, Timings, evidence, quotation};
 
-use crate::files::disk::write_to;
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;
 use crate::files::reading::options::Reading;
@@ -166,59 +166,6 @@ impl JudgedHistory {
             explain: detailed.explain_seconds,
         });
         report
-    }
-
-    /// Writes `witness.jsonl` or `counterexample.jsonl` for a simpler program to check, and
-    /// `breaks-LEVEL.jsonl` for each other contradiction of transactions.
-    pub(crate) fn write_evidence(&self, folder: &Path) -> Result<(), Failure> {
-        // No single order explains a history that passes only in stretches.
-        if self.excused.is_none() {
-            self.write_witness_or_counterexample(folder)?;
-        }
-
-        let levels = &self.detailed.detail.levels;
-        let mut contradictions = levels.iter().flat_map(|levels| &levels.contradictions);
-        // The first contradiction of a violation is its counterexample, which is written already.
-        if self.detailed.judgement.verdict.counterexample().is_some() {
-            contradictions.next();
-        }
-        for found in contradictions {
-            let lines = evidence::contradiction_lines(found, &self.file.recording);
-            let path = folder.join(format!("breaks-{}.jsonl", found.levels[0]));
-            write_to(&path, |out| out.write_all(lines.as_bytes()))?;
-        }
-        Ok(())
-    }
-
-    /// Writes the order that explains a legal history, or the counterexample of an illegal one.
-    fn write_witness_or_counterexample(&self, folder: &Path) -> Result<(), Failure> {
-        let file = &self.file;
-        let detail = &self.detailed.detail;
-        let verdict = &self.detailed.judgement.verdict;
-        let levels = detail.levels.as_ref();
-
-        let witness_file = folder.join("witness.jsonl");
-        match (verdict, levels.and_then(|levels| levels.witnessed)) {
-            (Verdict::Linearizable(witness), Some(level)) => {
-                write_to(&witness_file, |out| {
-                    evidence::write_commits(witness, level, out)
-                })?;
-            }
-            (Verdict::Linearizable(witness), None) if file.has_order(witness) => {
-                write_to(&witness_file, |out| evidence::write_witness(witness, out))?;
-            }
-            (Verdict::Illegal(found), _) => {
-                write_to(&folder.join("counterexample.jsonl"), |out| {
-                    if levels.is_some_and(|levels| !levels.contradictions.is_empty()) {
-                        properties::write_counterexample(found, detail, file, out)
-                    } else {
-                        self.report().write_counterexample(out)
-                    }
-                })?;
-            }
-            _ => {}
-        }
-        Ok(())
     }
 }
 

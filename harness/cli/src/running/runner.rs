@@ -3,8 +3,10 @@
 #[cfg(feature = "cli")]
 pub(crate) mod real;
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use anyhow::anyhow;
 use testimony_engine::{ClientPlace, FaultKind, RunSpec};
 use testimony_history::Property;
 use testimony_report::{RunOutcome, counted};
@@ -16,6 +18,8 @@ use crate::judge::decided_run::DecidedRun;
 use crate::running::{planning, secrets, simulation};
 use crate::shell::console;
 use crate::shell::failure::Failure;
+use crate::shell::failure::stored::BrokeOff;
+use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::limits::Limits;
 
 /// Runs and judges plans, with the options that all runs of one command share.
@@ -31,6 +35,9 @@ pub(crate) struct Runner<'a> {
     pub(crate) announces: bool,
     /// Whether a finding of the virtual lab is run again, to see whether it is repeatable.
     pub(crate) repeats_findings: bool,
+    /// Whether Ctrl-C ends a simulated run early, as it does any other. It must not if the run only
+    /// records what is known already.
+    pub(crate) interrupts_simulations: bool,
 }
 
 impl<'a> Runner<'a> {
@@ -43,6 +50,7 @@ impl<'a> Runner<'a> {
             require_recovery: None,
             announces: true,
             repeats_findings: true,
+            interrupts_simulations: false,
         }
     }
 
@@ -76,11 +84,14 @@ impl<'a> Runner<'a> {
         if !spec.lab_kind().is_simulated() {
             return real::perform(self, spec, &secrets, earlier);
         }
+
+        let mut simulator = self.simulator;
+        if self.interrupts_simulations {
+            interrupts::listen(OnSecondInterrupt::Count);
+            simulator = simulator.interrupted_by(|| interrupts::count() > 0);
+        }
         self.record(&spec, |runner, folder| {
-            runner.judge(
-                folder,
-                simulation::perform(runner.simulator, &spec, folder)?,
-            )
+            runner.judge(folder, simulation::perform(simulator, &spec, folder)?)
         })
     }
 
@@ -95,18 +106,34 @@ impl<'a> Runner<'a> {
             announce(spec, &folder);
         }
         let mut decided = perform(self, &folder);
-        let outcome = decided.as_mut().map_or(RunOutcome::Broken, |decided| {
-            decided.write();
-            decided.outcome()
-        });
-        self.runs.end(&folder, outcome);
+        match &mut decided {
+            Ok(run) => {
+                run.write();
+                let signatures = run.report().signatures();
+                self.runs.end(&folder, run.outcome(), &signatures);
+            }
+            Err(_) => self.runs.end(&folder, RunOutcome::Broken, &BTreeSet::new()),
+        }
         decided
     }
 
-    fn judge(&self, folder: &RunFolder, run_end: RunEnd) -> Result<DecidedRun, Failure> {
+    fn judge(&self, folder: &RunFolder, mut run_end: RunEnd) -> Result<DecidedRun, Failure> {
+        let shortage = run_end.shortage.take();
+        run_end.why_broken.extend(shortage.clone());
         console::warn_on_error(folder.close(&run_end));
-        let artifacts = folder.artifacts_with(Some(run_end))?;
-        DecidedRun::load_with(folder.clone(), artifacts, self.limits)
+        let decided = folder
+            .artifacts_with(Some(run_end))
+            .and_then(|artifacts| DecidedRun::load_with(folder.clone(), artifacts, self.limits));
+
+        // The nodes share the full disk, and may crash of it. Only a wrong answer is their fault.
+        let Some(why) = shortage else { return decided };
+        match decided {
+            Ok(run) if run.report().counterexample().is_some() => Ok(run),
+            _ => Err(Failure::Broken(anyhow!(why).context(BrokeOff {
+                folder: Some(folder.path().to_owned()),
+                ..BrokeOff::default()
+            }))),
+        }
     }
 }
 

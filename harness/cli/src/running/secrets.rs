@@ -77,7 +77,7 @@ pub(crate) fn remove_from(folder: &Path, secrets: &Secrets) {
 pub(crate) fn redact(ended: Result<RunEnd, Failure>, secrets: &Secrets) -> Result<RunEnd, Failure> {
     match ended {
         Ok(mut run_end) => {
-            for reason in &mut run_end.why_broken {
+            for reason in run_end.why_broken.iter_mut().chain(&mut run_end.shortage) {
                 *reason = secrets.redact(reason).into_owned();
             }
             Ok(run_end)

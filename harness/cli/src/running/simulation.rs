@@ -8,7 +8,7 @@ use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
 use testimony_sim::{SimError, SimOptions, SimRun, Simulator};
 
-use crate::files::run_folder::{RunEnd, RunFolder};
+use crate::files::run_folder::{RunEnd, RunFolder, Unsaved};
 use crate::judge::decided_run::REPLAY;
 use crate::judge::simulated::{self, Assessed};
 use crate::shell::console;
@@ -25,20 +25,36 @@ pub(crate) fn perform(
         story: true,
         ..SimOptions::default()
     };
-    let run = simulator.run(plan, options).map_err(|error| match error {
+    let mut run = simulator.run(plan, options).map_err(|error| match error {
         SimError::UnknownTarget(name) if name == Simulator::OWN_TARGET => Failure::usage(anyhow!(
             "this plan's protocol exists only in a Rust test; {REPLAY}=FOLDER cargo test repeats it"
         )),
         error => Failure::Broken(error.into()),
     })?;
 
-    // The run cannot be judged without its history, so only that file is required.
-    folder.write("history.jsonl", &run.simulated.history)?;
+    // The faults come first, since without their excuses the history may accuse a correct system.
+    let saved = folder
+        .write("injections.jsonl", &run.simulated.injections)
+        .and_then(|()| folder.write("history.jsonl", &run.simulated.history));
     write_optional_files(&run, folder);
-    Ok(run_end(run))
+    let Err(failure) = saved else {
+        return Ok(run_end(run));
+    };
+
+    // A full disk must not hide a violation, so the run is judged from memory.
+    let unsaved = Some(Unsaved {
+        history: std::mem::take(&mut run.simulated.history),
+        injections: simulated::injections(&run.simulated),
+    });
+    console::tell_failure(&failure);
+    run.simulated.deaths.push(failure.in_a_sentence());
+    Ok(RunEnd {
+        unsaved,
+        ..run_end(run)
+    })
 }
 
-/// Writes a run's files other than its history, and warns of those that cannot be written.
+/// Writes the files that a run can be judged without, and warns of those that cannot be written.
 fn write_optional_files(run: &SimRun, folder: &RunFolder) {
     console::warn_on_error(folder.write(EndRecord::FILE, run.ending.to_json().as_bytes()));
     if let Some(strikes) = &run.strikes {
@@ -47,7 +63,6 @@ fn write_optional_files(run: &SimRun, folder: &RunFolder) {
     if !run.findings.is_empty() {
         console::warn_on_error(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
     }
-    console::warn_on_error(folder.write("injections.jsonl", &run.simulated.injections));
     console::warn_on_error(folder.write("status.jsonl", &run.simulated.status));
     console::warn_on_error(folder.write("story.jsonl", &run.simulated.story));
 }
@@ -90,6 +105,7 @@ pub(crate) fn repeats(simulator: Simulator, plan: &RunSpec) -> Result<bool, Fail
 }
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicU64, Ordering};
     use std::time::Duration;
 
     use testimony_engine::{Draft, Plan};
@@ -127,6 +143,29 @@ mod tests {
             let in_memory = judge(stored.plan(), run.unwrap(), &Limits::default());
             assert_eq!(in_memory.outcome, RunOutcome::Violation, "{bug}");
             assert_eq!(in_memory.cause, stored.report().cause());
+        }
+    }
+
+    #[test]
+    fn an_interrupt_at_any_moment_neither_passes_nor_accuses() {
+        static POLLS_LEFT: AtomicU64 = AtomicU64::new(0);
+        let simulator =
+            Simulator::BUNDLED.interrupted_by(|| POLLS_LEFT.fetch_sub(1, Ordering::Relaxed) == 0);
+        for seed in prerequisites::seeds(8) {
+            let draft = Draft {
+                seed: Some(seed),
+                lab: Some("sim".to_owned()),
+                rate: Some(20),
+                time: Some(Duration::from_secs(60)),
+                ..Draft::default()
+            };
+            let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+            let plan = RunSpec::try_from(&plan).unwrap();
+            POLLS_LEFT.store(seed * 13 % 200, Ordering::Relaxed);
+            let run = simulator.run(&plan, SimOptions::default()).unwrap();
+            assert!(run.simulated.summary.interrupted, "seed {seed}");
+            let outcome = judge(&plan, run, &Limits::default()).outcome;
+            assert_eq!(outcome, RunOutcome::Broken, "seed {seed}");
         }
     }
 

@@ -5,12 +5,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::str::FromStr;
 
 use anyhow::anyhow;
-use tempfile::TempDir;
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::{Nanos, NodeName, RunSpec, span};
 use testimony_history::{Event, Kind};
 use testimony_report::{NumberedOperation, Report, counted};
 
+use crate::files::disk::scratch::ScratchFolder;
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::decided_run::DecidedRun;
 use crate::shell::failure::Failure;
@@ -250,13 +250,10 @@ fn refusal(why: &str) -> Failure {
     Failure::usage(anyhow!("--stop-at: {why}"))
 }
 
-/// A private folder for a run that is not kept. It is removed when the returned `TempDir` is
-/// dropped.
-pub(crate) fn scratch(plan: &RunSpec) -> Result<(TempDir, RunFolder), Failure> {
-    let place = tempfile::Builder::new()
-        .prefix("testimony-replay-")
-        .permissions(Permissions::from_mode(0o700))
-        .tempdir()?;
+/// A private folder for a run that is not kept. It is removed when the first value is dropped.
+pub(crate) fn scratch(plan: &RunSpec) -> Result<(ScratchFolder, RunFolder), Failure> {
+    let place = ScratchFolder::new()?;
+    std::fs::set_permissions(place.path(), Permissions::from_mode(0o700))?;
     let folder = RunFolder::make_at(&place.path().join("run"), plan)?;
     Ok((place, folder))
 }

@@ -27,6 +27,7 @@ use testimony_engine::{NodeName, RunSpec};
 use testimony_report::RunOutcome;
 
 use crate::files::disk;
+use crate::files::disk::scratch::ScratchFolder;
 use crate::files::run_folder::project::CARRIED;
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::decided_run::DecidedRun;
@@ -40,6 +41,8 @@ use watcher::Watcher;
 /// The hidden subcommands that start the box's supervisor, and the harness inside the box.
 const SUPERVISOR: &str = "__box";
 const HARNESS: &str = "__boxed";
+/// The exit code of the harness in the box if it has run out of space or descriptors.
+pub(super) const SHORTAGE: u8 = 5;
 /// The subfolder for the second run of a failed plan. It is kept only if that run differs from the
 /// first.
 const SECOND: &str = "second";
@@ -299,7 +302,7 @@ impl VirtualRun {
             .clone()
             .without_secrets()
             .with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(fingerprint.clone()));
-        console::warn_on_error(folder.replace("plan.toml", plan.to_toml().as_bytes()));
+        console::warn_on_error(folder.write("plan.toml", plan.to_toml().as_bytes()));
         plan
     }
 
@@ -407,7 +410,7 @@ pub(crate) fn portable(plan: &RunSpec) -> RunSpec {
 /// Why this machine cannot run the virtual lab, in one line, if it cannot.
 pub(crate) fn obstacle() -> Option<String> {
     let tried = || -> Result<Ending, Failure> {
-        let folder = tempfile::tempdir()?;
+        let folder = ScratchFolder::new()?;
         let order = order(&["--version"], folder.path())?;
         Ok(testimony_box::run(supervisor()?, &order, &mut ())?.ending)
     };
@@ -466,6 +469,18 @@ fn run_end(
 
     if matches!(account.ending, Ending::Exited(0)) {
         return folder.run_end().map_err(Failure::Broken);
+    }
+    if matches!(account.ending, Ending::Exited(code) if code == i32::from(SHORTAGE)) {
+        let untold = || {
+            format!(
+                "{} cannot be written; is the disk full?",
+                folder.path().display()
+            )
+        };
+        return Ok(RunEnd {
+            shortage: Some(failure.map_or_else(untold, |failure| failure.why)),
+            ..RunEnd::default()
+        });
     }
     if has_events && let Some(end) = partial_run_end(&account.ending) {
         return Ok(end);

@@ -139,7 +139,7 @@ impl SeedShare {
 impl Hunter {
     /// Sets up a hunt's seeds, stop rule and result files, and loads the results of earlier hunts.
     fn new(setup: &HuntSetup<'_>) -> Result<Self, Failure> {
-        let files = setup.result_files();
+        let files = setup.claim_result_files()?;
         evidence::check_known(setup)?;
 
         let options = setup.options;

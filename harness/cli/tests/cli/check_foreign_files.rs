@@ -416,7 +416,7 @@ fn a_typed_option_is_obeyed_or_refused() {
         4,
         &["linearizable, but only 1 of 2 completed"],
     );
-    check(&ours, "--html h", 2, &["would overwrite the history"]);
+    check(&ours, "--html h", 2, &["is an input of this command"]);
 }
 
 #[test]

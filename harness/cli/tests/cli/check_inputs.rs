@@ -87,7 +87,7 @@ fn our_own_table_is_judged_as_what_it_was_made_of() {
         if !name.contains("operations.json") {
             continue;
         }
-        testimony(folder.path(), &["convert", &name, "table.csv"]).exits_with(0);
+        testimony(folder.path(), &["convert", &name, "table.csv", "--force"]).exits_with(0);
         testimony(folder.path(), &["check", "table.csv", "--model", "kv"]).exits_with(code);
     }
 }

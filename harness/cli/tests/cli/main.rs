@@ -65,4 +65,5 @@ mod shrink;
 mod simulate;
 #[cfg(slow_tests)]
 mod systems;
+mod users_files;
 mod watches;

@@ -1,6 +1,7 @@
 //! Fills a scenario's placeholders for a cluster: node commands, files and shell commands. Pure.
 
 use std::collections::BTreeMap;
+use std::path::{Component, Path};
 
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::scenario::{
@@ -27,6 +28,38 @@ pub(crate) struct Variables {
     /// The values of all variables, including the secrets.
     pub(crate) all: BTreeMap<String, String>,
     pub(crate) secrets: Secrets,
+}
+
+/// Fails if a file of `start.files` lies outside of its node's folder. That folder is new in each
+/// run, whereas any other may hold a file of the user's.
+pub(crate) fn check_files(start: &Start, variables: &Variables) -> Result<(), String> {
+    // No real path has a zero byte, so it can stand for the node's folder.
+    const FOLDER: &str = "\0";
+    for file in &start.files {
+        let path = file
+            .path
+            .filled_text(&variables.all, |name: &str| match name {
+                "data" => format!("{FOLDER}/data"),
+                _ => name.to_owned(),
+            });
+        let below = Path::new(&path).strip_prefix(FOLDER).ok();
+        let depth = below.and_then(|below| {
+            below
+                .components()
+                .try_fold(0_usize, |depth, part| match part {
+                    Component::ParentDir => depth.checked_sub(1),
+                    _ => Some(depth + 1),
+                })
+        });
+        if depth.is_none() {
+            return Err(format!(
+                "system.start.files: `{}` is outside of the node's folder, where it could replace \
+                 a file of yours. Begin the path with `{{data}}/`, also where a command names it",
+                file.path
+            ));
+        }
+    }
+    Ok(())
 }
 
 pub(crate) struct Layout<'a> {

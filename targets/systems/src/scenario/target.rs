@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use super::conformance::{self, Finding};
 use super::http::client::OwnClient;
 use super::http::{connection, fault, leader_guess, replica, status};
-use super::layout::{ExtraPorts, Layout, StartKind, Variables};
+use super::layout::{self, ExtraPorts, Layout, StartKind, Variables};
 use super::operator::{self, Membership, Step};
 use super::program::client::ProgramClient;
 use super::program::session::Session;
@@ -56,8 +56,8 @@ impl OwnTarget {
     /// secret whose value the plan does not hold comes from the environment.
     ///
     /// # Errors
-    /// If the plan has no `[system]`, a secret has no value, or headers or certificates cannot be
-    /// used.
+    /// If the plan has no `[system]`, a secret has no value, a node's file is outside of its
+    /// folder, or headers or certificates cannot be used.
     pub fn of(plan: &Plan, prefix: &str) -> Result<Self, String> {
         let plan = RunSpec::try_from(plan).map_err(|error| error.to_string())?;
         let system = plan
@@ -72,6 +72,9 @@ impl OwnTarget {
         }
         let all = plan.variables_with(&secrets);
         target.variables = Arc::new(Variables { all, secrets });
+        if let Some(start) = &target.system.start {
+            layout::check_files(start, &target.variables)?;
+        }
         target.http = target.connect()?;
         target.plan = Some(plan);
         Ok(target)

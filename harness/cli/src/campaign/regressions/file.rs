@@ -9,6 +9,7 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::FOLDER;
 use crate::campaign::repetition::occurrences::RunsWith;
+use crate::files::disk::output::{self, Kind};
 use crate::shell::failure::placed;
 
 const HEAD: &str = "# `testimony run` and `testimony hunt` try this plan first. Commit it.";
@@ -19,6 +20,12 @@ const NEEDS: &str = "# runs with:";
 /// The line after which the plan from before shrinking follows, and the start of each of its lines.
 const UNSHRUNK: &str = "# The plan from before shrinking, which a few more runs have:";
 const QUOTE: &str = "#|";
+
+pub(crate) const KIND: Kind = Kind {
+    name: "a regression that `keep` wrote",
+    is_ours: |file| output::first_line_of(file) == HEAD,
+    remedy: "rename this file",
+};
 
 pub(crate) struct Regression {
     pub(crate) plan: RunSpec,

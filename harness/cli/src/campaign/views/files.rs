@@ -1,8 +1,8 @@
-//! Writes the JSON file and the page of many runs. A reader never sees half of either.
+//! Chooses and writes the JSON file and the page of many runs.
 
-use std::fs;
-use std::io::Write;
+use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::Context;
 use testimony_report::campaign::CampaignPage;
@@ -11,59 +11,99 @@ use super::json::ListFormat;
 use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::schedule::shard::Shard;
-use crate::files::disk::{self, write_to};
+use crate::files::disk;
+use crate::files::disk::output::{self, Kind};
+use crate::files::disk::scratch::ScratchFile;
 use crate::shell::console::{self, warnings};
 use crate::shell::failure::Failure;
 
 pub(crate) const RESULTS: &str = "results.json";
 const INDEX: &str = "index.html";
 
+const REMEDY: &str = "name another folder with --out, or remove this file";
+
+const JSON: Kind = Kind {
+    name: "results that Testimony wrote",
+    is_ours: |mut file| {
+        let mut bytes = Vec::new();
+        file.read_to_end(&mut bytes).is_ok() && Results::from_json(&bytes).is_ok()
+    },
+    remedy: REMEDY,
+};
+
+const PAGE: Kind = Kind {
+    name: "the page of a hunt",
+    is_ours: |file| CampaignPage::is_one(&output::start_of(file)),
+    remedy: REMEDY,
+};
+
 /// Where results are kept. By default they are kept nowhere.
 #[derive(Clone, Default)]
 pub(crate) struct ResultFiles {
     pub(crate) json: Option<PathBuf>,
     pub(crate) page: Option<PathBuf>,
+    /// Keeps other commands from these files.
+    _claim: Option<Arc<ScratchFile>>,
 }
 
 impl ResultFiles {
     /// A shard of `run` or `simulate` keeps its JSON for `merge`.
-    pub(crate) fn of_shard(out: &Path, shard: Option<Shard>) -> Self {
-        ResultFiles {
-            json: shard.map(|shard| out.join(shard.file_name())),
-            page: None,
-        }
-    }
-
-    /// A page and a JSON file that differ only in their extensions.
-    pub(crate) fn beside(json: PathBuf) -> Self {
-        ResultFiles {
-            page: Some(json.with_extension("html")),
-            json: Some(json),
-        }
-    }
-
-    pub(crate) fn choose_for_hunt(out: &Path, shard: Option<Shard>) -> Self {
+    pub(crate) fn claim_for_shard(out: &Path, shard: Option<Shard>) -> Result<Self, Failure> {
         match shard {
-            Some(shard) => ResultFiles::beside(out.join(shard.file_name())),
-            None => ResultFiles::choose_for_whole(out),
+            Some(shard) => ResultFiles::claim(out, &shard.file_name(), None),
+            None => Ok(ResultFiles::default()),
         }
     }
 
-    /// Where a hunt writes its page, unless a file of the user's has that name.
-    pub(crate) fn usual_page(out: &Path, shard: Option<Shard>) -> PathBuf {
-        let of_shard = shard.and_then(|shard| ResultFiles::choose_for_hunt(out, Some(shard)).page);
-        of_shard.unwrap_or_else(|| out.join(INDEX))
+    /// A JSON file, and a page that differs from it only in its extension.
+    pub(crate) fn claim_with_page(out: &Path, json: &str) -> Result<Self, Failure> {
+        ResultFiles::claim(out, json, Some(&json.replace(".json", ".html")))
     }
 
-    /// The files `results.json` and `index.html` in `out`. These names are common, so an existing
-    /// file is replaced only if it is ours.
-    pub(crate) fn choose_for_whole(out: &Path) -> Self {
-        let is_results = |bytes: &[u8]| Results::from_json(bytes).is_ok();
-        let is_page = |bytes: &[u8]| CampaignPage::is_one(&String::from_utf8_lossy(bytes));
-        ResultFiles {
-            json: unless_taken(out.join(RESULTS), is_results),
-            page: unless_taken(out.join(INDEX), is_page),
+    /// The files of a hunt, or of a shard of one.
+    pub(crate) fn claim_for_hunt(out: &Path, shard: Option<Shard>) -> Result<Self, Failure> {
+        match shard {
+            Some(shard) => ResultFiles::claim_with_page(out, &shard.file_name()),
+            None => ResultFiles::claim(out, RESULTS, Some(INDEX)),
         }
+    }
+
+    /// Takes these names in `out`. While another command has them, it adds a number to both, so
+    /// that neither command replaces the other's findings.
+    fn claim(out: &Path, json: &str, page: Option<&str>) -> Result<Self, Failure> {
+        let numbered = |name: &str, number: u32| match number {
+            1 => name.to_owned(),
+            _ => name.replacen('.', &format!("-{number}."), 1),
+        };
+
+        let mut number = 1;
+        let claim = loop {
+            let name = numbered(json, number);
+            match disk::make_out(out).and_then(|()| ScratchFile::claim(out, &name)) {
+                Ok(None) => number += 1,
+                // A folder that cannot be written gets its warning when the results are due.
+                claim => break claim.ok().flatten(),
+            }
+        };
+
+        let json = out.join(numbered(json, number));
+        let page = page.map(|page| out.join(numbered(page, number)));
+        output::check(&json, JSON)?;
+        if let Some(page) = &page {
+            output::check(page, PAGE)?;
+        }
+        if number > 1 {
+            console::tell(&format!(
+                "another command is at work in {}, so these results go to {}",
+                out.display(),
+                json.display()
+            ));
+        }
+        Ok(ResultFiles {
+            json: Some(json),
+            page,
+            _claim: claim.map(Arc::new),
+        })
     }
 
     /// The line that names the page, if that was written.
@@ -83,37 +123,19 @@ impl ResultFiles {
             let mut answer = review.to_answer(ListFormat::OfRuns, self);
             // The warnings of `merge` itself are in no shard's account.
             answer.warnings.add_all(&warnings::printed());
-            replace(path, &|_| answer.to_line())?;
+            write(path, JSON, &answer.to_line())?;
         }
         if let Some(path) = &self.page {
-            replace(path, &|folder| review.to_page(folder).to_html())?;
+            let folder = path.parent().unwrap_or(Path::new(""));
+            write(path, PAGE, &review.to_page(folder).to_html())?;
         }
         Ok(())
     }
 }
 
-fn unless_taken(path: PathBuf, is_ours: fn(&[u8]) -> bool) -> Option<PathBuf> {
-    if fs::read(&path).is_ok_and(|bytes| !is_ours(&bytes)) {
-        console::warn(&format!(
-            "{} is not Testimony's own file, so it stays; remove it, or name another \
-             folder with --out",
-            path.display()
-        ));
-        return None;
-    }
-    Some(path)
-}
-
-/// Replaces a file atomically, since several hunts may write it at once. `text_for` gets the file's
-/// folder, for relative links.
-fn replace(path: &Path, text_for: &dyn Fn(&Path) -> String) -> Result<(), Failure> {
-    let folder = path.parent().unwrap_or(Path::new(""));
-    let scratch = disk::make_out(folder).and_then(|()| tempfile::tempdir_in(folder));
-    let cannot = || format!("{} cannot be written", path.display());
-    let scratch = scratch.with_context(cannot).map_err(Failure::Broken)?;
-    let fresh = scratch.path().join("part");
-    write_to(&fresh, |out| out.write_all(text_for(folder).as_bytes()))?;
-    fs::rename(fresh, path)
-        .with_context(cannot)
-        .map_err(Failure::Broken)
+fn write(path: &Path, kind: Kind, text: &str) -> Result<(), Failure> {
+    disk::make_out(disk::folder_of(path))
+        .with_context(|| format!("{} cannot be written", path.display()))
+        .map_err(Failure::Broken)?;
+    output::write(path, kind, |out| out.write_all(text.as_bytes()))
 }

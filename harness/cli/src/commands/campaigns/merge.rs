@@ -23,6 +23,8 @@ const HINT: &str = "name a hunt's results.json, or what `run` or `hunt` wrote wi
 
 /// Runs `testimony merge`: combines the result files of shards, and reports on the whole.
 pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
+    let files = ResultFiles::claim_for_hunt(&arguments.out, None)?;
+
     let mut merger = Merger::default();
     let mut unreadable = Vec::new();
     for path in &arguments.files {
@@ -38,7 +40,7 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
         earlier.add_to(&mut merged);
     }
 
-    let outcome = present(&merged, &arguments.out, arguments.json);
+    let outcome = present(&merged, &files, arguments.json);
     // Incomplete input is a usage error, unless there is a violation to report.
     match merged.missing().into_iter().next() {
         Some(why) if outcome != RunOutcome::Violation => Err(Failure::usage(anyhow!(why))),
@@ -88,13 +90,12 @@ fn record_unreadable_files(merged: &mut Results, messages: Vec<String>) {
 }
 
 /// Writes the page and the JSON file, and prints the results.
-pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
+pub(super) fn present(results: &Results, files: &ResultFiles, json: bool) -> RunOutcome {
     for warning in results.warnings().iter() {
         console::print_warning(warning.clone());
     }
 
     let review = Review::new(results);
-    let files = ResultFiles::choose_for_whole(out);
     console::warn_on_error(files.write(&review));
     output::summarise_step(&review);
     let mut text = results.to_text();
@@ -105,7 +106,7 @@ pub(super) fn present(results: &Results, out: &Path, json: bool) -> RunOutcome {
     terminal::conclude(
         FormatArgs { json },
         &text,
-        &review.to_answer(ListFormat::OfRuns, &files),
+        &review.to_answer(ListFormat::OfRuns, files),
     )
 }
 

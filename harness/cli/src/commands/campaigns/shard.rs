@@ -21,6 +21,7 @@ use crate::campaign::subject::Method;
 use crate::campaign::workers::bound_to_this_thread;
 use crate::commands::args::ShardArguments;
 use crate::commands::terminal;
+use crate::files::disk::scratch::ScratchFolder;
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::{self, StoredFailure};
 use crate::shell::interrupts::{self, OnSecondInterrupt};
@@ -68,7 +69,7 @@ struct Relay<'a> {
 /// Runs one attempt at a shard, and returns its exit code. The code 4 asks the engine for a retry.
 pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     interrupts::listen(OnSecondInterrupt::Count);
-    let scratch = tempfile::Builder::new().prefix("testimony-").tempdir()?;
+    let scratch = ScratchFolder::new()?;
     let output = scratch.path().join("output");
     let child = start(arguments, scratch.path(), File::create(&output)?)?;
 

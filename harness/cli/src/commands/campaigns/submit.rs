@@ -16,6 +16,7 @@ use crate::campaign::cluster::job::{EngineKind, Job};
 use crate::campaign::cluster::kubernetes::Kubernetes;
 use crate::campaign::cluster::slurm::Slurm;
 use crate::campaign::cluster::watch::Watch;
+use crate::campaign::views::files::ResultFiles;
 use crate::commands::args::CampaignArguments;
 use crate::commands::campaigns::merge;
 use crate::commands::terminal;
@@ -202,7 +203,7 @@ fn conclude(watch: &Watch<'_>, path: &Path, json: bool) -> Result<RunOutcome, Fa
             ))
         }
     })?;
-    let outcome = merge::present(&results, path, json);
+    let outcome = merge::present(&results, &ResultFiles::claim_for_hunt(path, None)?, json);
     if watch.is_refused() {
         console::unless_violation(refusal(), outcome)
     } else {

@@ -26,7 +26,7 @@ use lab::LabChoice;
 /// Runs `testimony hunt`, which searches for bugs with many random test runs, and returns the exit
 /// code. The runs happen in a test environment ("lab"), which is chosen here if none is named.
 pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u8, Failure> {
-    let mut output = Output::new("hunt", arguments);
+    let mut output = Output::new("hunt", arguments)?;
     let lab_choice = LabChoice::read(arguments, is_in_namespaces)?;
     let mut setup = lab_choice.set_up_preferred_lab()?;
     if arguments.dry_run {

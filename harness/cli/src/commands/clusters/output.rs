@@ -14,7 +14,7 @@ use crate::campaign::review::Review;
 use crate::campaign::views::junit::HuntCases;
 use crate::commands::args::SharedArguments;
 use crate::commands::terminal;
-use crate::files::disk::write_to;
+use crate::files::disk::output::{self, JUNIT};
 use crate::running::rendered_run::RenderedRun;
 use crate::shell::console::{self, warnings};
 use crate::shell::escaping::Destination;
@@ -51,7 +51,11 @@ struct LostRunJson<'a> {
 }
 
 impl Output {
-    pub(crate) fn new(command: &'static str, arguments: &SharedArguments) -> Self {
+    pub(crate) fn new(command: &'static str, arguments: &SharedArguments) -> Result<Self, Failure> {
+        if let Some(path) = &arguments.junit {
+            output::check(path, JUNIT)?;
+        }
+
         let output = Output {
             command,
             json: arguments.json,
@@ -71,7 +75,7 @@ impl Output {
         {
             console::warn_on_error(tried);
         }
-        output
+        Ok(output)
     }
 
     /// Shows one run as soon as it is judged.
@@ -190,6 +194,9 @@ impl Output {
     /// Writes the JUnit file with an extra broken case for the remaining runs. If this process is
     /// killed, the file must not say that all passed.
     fn write_junit_so_far(&self) -> Result<(), Failure> {
+        if self.junit.as_deref().is_some_and(output::is_stream) {
+            return Ok(());
+        }
         let rest = broken("the rest", "testimony did not finish");
         self.write_junit(&[&self.cases[..], &[rest]].concat())
     }
@@ -198,7 +205,7 @@ impl Output {
         let Some(path) = &self.junit else {
             return Ok(());
         };
-        write_to(path, |out| {
+        output::write(path, JUNIT, |out| {
             let suite = format!("testimony {}", self.command);
             junit::write_with_skipped(&suite, cases, &self.skipped, out)
         })

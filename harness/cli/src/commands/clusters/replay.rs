@@ -43,6 +43,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
 
     let mut runner = Runner {
         require_recovery: arguments.require_recovery,
+        interrupts_simulations: true,
         ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     };
     let summary = replay_until_violation(&mut runner, &plan, &original, arguments)?;

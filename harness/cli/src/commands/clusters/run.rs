@@ -45,7 +45,7 @@ const TIME_SAMPLED: Duration = Duration::from_secs(60);
 
 /// One run, or one for each seed and interleaving.
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
-    let mut output = Output::new("run", arguments);
+    let mut output = Output::new("run", arguments)?;
     let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?);
     let is_named = draft.as_ref().map_or(true, scenario_file::names_a_system);
@@ -184,7 +184,7 @@ fn schedule_runs(
         outcome: (!arguments.keep_going).then_some(RunOutcome::Broken),
     };
     let subject = Subject::here(Variety::Seeds, first_plan, scenario);
-    let files = ResultFiles::of_shard(&arguments.storage.out, arguments.shard);
+    let files = ResultFiles::claim_for_shard(&arguments.storage.out, arguments.shard)?;
     Ok(Sweep::new(subject, seeds, jobs, stop, files))
 }
 
@@ -193,6 +193,7 @@ fn new_runner(arguments: &RunArguments) -> Runner<'_> {
     Runner {
         to_the_end: arguments.to_the_end,
         require_recovery: arguments.require_recovery,
+        interrupts_simulations: true,
         ..Runner::new(Runs::new(&arguments.storage), &arguments.limits)
     }
 }

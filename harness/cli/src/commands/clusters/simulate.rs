@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> 
     // Report the plan's mistakes once before the start, since they are the same for every seed.
     planning::warn_of_unused_keys(&plan_for(arguments.seeds.start)?, &draft);
 
-    let mut sweep = schedule_runs(arguments, &draft);
+    let mut sweep = schedule_runs(arguments, &draft)?;
     let other_seeds = simulate_all(&mut sweep, &plan_for, arguments)?;
 
     // The runs were made in memory, so those that are to have a folder are simulated again.
@@ -59,7 +59,7 @@ fn output_folder(arguments: &SimulateArguments) -> &Path {
 }
 
 /// Decides how many of the runs go on at once, when they stop, and where their results go.
-fn schedule_runs(arguments: &SimulateArguments, draft: &Draft) -> Sweep {
+fn schedule_runs(arguments: &SimulateArguments, draft: &Draft) -> Result<Sweep, Failure> {
     let seeds = Seeds::of(&arguments.seeds, arguments.shard);
     let threads = arguments.jobs.unwrap_or_else(limits::cores).max(1);
     let jobs = Jobs::new(threads, Place::Memory);
@@ -67,8 +67,14 @@ fn schedule_runs(arguments: &SimulateArguments, draft: &Draft) -> Sweep {
         duration: None,
         outcome: (!arguments.keep_going).then_some(RunOutcome::Violation),
     };
-    let files = ResultFiles::of_shard(output_folder(arguments), arguments.shard);
-    Sweep::new(subject(arguments, draft), seeds, jobs, stop, files)
+    let files = ResultFiles::claim_for_shard(output_folder(arguments), arguments.shard)?;
+    Ok(Sweep::new(
+        subject(arguments, draft),
+        seeds,
+        jobs,
+        stop,
+        files,
+    ))
 }
 
 /// Simulates the seeds in memory. Returns those without a violation that `--out` asks to save.

@@ -15,6 +15,7 @@ use crate::answer::{Answer, NextStep};
 use crate::campaign::repetition::{Goal, Repetition};
 use crate::commands::args::BisectArguments;
 use crate::commands::terminal;
+use crate::files::disk::scratch::ScratchFolder;
 use crate::judge::rate::Rate;
 use crate::running::planning;
 use crate::shell::console;
@@ -182,7 +183,7 @@ impl Bisection<'_> {
 
     /// Repeats the plan on the built commit. Returns the verdict, and the hits and runs in words.
     fn test(&self) -> Result<(CommitVerdict, String), Failure> {
-        let scratch = tempfile::tempdir()?;
+        let scratch = ScratchFolder::new()?;
         let repetition = Repetition {
             out: scratch.path(),
             ..self

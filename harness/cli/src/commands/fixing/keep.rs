@@ -13,7 +13,7 @@ use crate::campaign::regressions::{self, Regression};
 use crate::campaign::repetition::occurrences::RunsWith;
 use crate::commands::args::KeepArguments;
 use crate::commands::terminal;
-use crate::files::disk::write_to;
+use crate::files::disk::output;
 use crate::judge::rate::Rate;
 use crate::search::shrink::{self, ShrinkOptions};
 use crate::shell::console;
@@ -62,7 +62,9 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
     let path = regressions::path_of(plan);
     let contents = regression.to_text(&red_run.what);
     fs::create_dir_all(regressions::FOLDER)?;
-    write_to(&path, |out| out.write_all(contents.as_bytes()))?;
+    output::write(&path, regressions::KIND, |out| {
+        out.write_all(contents.as_bytes())
+    })?;
 
     // A fix can be tested only against a known failure rate, so that has to be measured first.
     let next = if rate.hits > 0 {

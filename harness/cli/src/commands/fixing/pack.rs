@@ -12,7 +12,7 @@ use testimony_report::{RunOutcome, counted};
 use crate::answer::{Answer, NextStep};
 use crate::commands::args::PackArguments;
 use crate::commands::terminal;
-use crate::files::disk::write_to;
+use crate::files::disk::output;
 use crate::files::pack::{self, Contents};
 use crate::files::run_folder::RunFolder;
 use crate::shell::failure::Failure;
@@ -64,7 +64,7 @@ fn write_archive(run: &Path, output: &Path) -> Result<Contents, Failure> {
     contents
         .files
         .retain(|file| Some(run.join(file)) != old_archive);
-    write_to(output, |out| -> io::Result<()> {
+    output::write(output, pack::KIND, |out| -> io::Result<()> {
         let mut gzip = GzEncoder::new(out, Compression::default());
         pack::archive(run, &contents.files, &mut gzip)?;
         gzip.try_finish()

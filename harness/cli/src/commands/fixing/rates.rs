@@ -83,7 +83,7 @@ impl Rates {
 
     pub(super) fn write(&self, folder: &RunFolder) -> Result<(), Failure> {
         let json = serde_json::to_vec_pretty(self).map_err(std::io::Error::from)?;
-        folder.replace(FILE, &json)
+        folder.write(FILE, &json)
     }
 
     /// Whether no run has been counted under any settings.

@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use testimony_history::account::{Account, Doubt};
@@ -17,7 +17,7 @@ use crate::commands::args::CheckArguments;
 use crate::commands::histories::elle;
 use crate::commands::terminal;
 use crate::files::browser;
-use crate::files::disk::write_to;
+use crate::files::disk::output::{self, JUNIT, Kind, PAGE};
 use crate::files::history_file::{self, HistoryFile, history_in};
 use crate::files::reading::examples::{examples, written};
 use crate::files::reading::options::Reading;
@@ -26,10 +26,22 @@ use crate::files::reading::{ReadSettings, toml_file};
 use crate::files::source::Source;
 use crate::judge::ambiguity;
 use crate::judge::decided_run::check_answer::CheckAnswer;
-use crate::judge::judged_history::JudgedHistory;
+use crate::judge::judged_history::{JudgedHistory, evidence_files};
 use crate::shell::console::{self, warnings};
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
+
+const VERDICT_FILE: &str = "verdict.json";
+
+/// The verdict of a run is of another kind, and names no file.
+const VERDICT: Kind = Kind {
+    name: "a verdict that `check` wrote",
+    is_ours: |file| {
+        let start = output::start_of(file);
+        start.starts_with("{\"file\":") && start.contains(",\"exit_code\":")
+    },
+    remedy: output::NAME_ANOTHER_FOLDER,
+};
 
 /// Judges every file; the worst outcome counts. An unreadable file does not stop the others from
 /// being judged, and hides no violation.
@@ -38,7 +50,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
     if arguments.print_reading {
         return print_reading(arguments);
     }
-    refuse_to_overwrite(arguments)?;
+    check_outputs(arguments)?;
     let mut answers = Answers::default();
     let mut unread = None;
     let mut reading = arguments.reading.clone();
@@ -154,20 +166,25 @@ fn decisive_doubts(
     ambiguity::decisive(&mut file, limits)
 }
 
-/// Refuses an `--html` or `--junit` path that is one of the histories to check.
-fn refuse_to_overwrite(arguments: &CheckArguments) -> Result<(), Failure> {
-    for (option, output) in [("--html", &arguments.html), ("--junit", &arguments.junit)] {
-        let Some(output) = output.as_ref().and_then(|path| path.canonicalize().ok()) else {
-            continue;
-        };
-        let mut inputs = arguments.files.iter().map(|path| history_in(path));
-        if inputs
-            .any(|path| path.is_file() && path.canonicalize().is_ok_and(|input| input == output))
-        {
-            let output = output.display();
-            return Err(Failure::usage(anyhow!(
-                "{option} would overwrite the history {output}; name another file"
-            )));
+/// Refuses the command if one of the files that it may write would replace a file of the user's.
+pub(super) fn check_outputs(arguments: &CheckArguments) -> Result<(), Failure> {
+    if let Some(path) = &arguments.junit {
+        output::check(path, JUNIT)?;
+    }
+    // With several histories this path only names a folder. But if it is a history, the user has
+    // typed `--html *.jsonl`, and that history would not be checked.
+    if let Some(path) = &arguments.html {
+        output::check(path, PAGE)?;
+    }
+
+    for file in &arguments.files {
+        let name = history_in(file).display().to_string();
+        if let Some(path) = page_path(arguments, &name) {
+            output::check(&path, PAGE)?;
+        }
+        if let Some(folder) = evidence_folder(arguments, &name) {
+            output::check(&folder.join(VERDICT_FILE), VERDICT)?;
+            evidence_files::check(&folder)?;
         }
     }
     Ok(())
@@ -219,7 +236,7 @@ impl Answers {
     pub(crate) fn close(self, arguments: &CheckArguments) -> RunOutcome {
         terminal::objects(self.objects);
         if let Some(path) = &arguments.junit {
-            console::warn_on_error(write_to(path, |out| {
+            console::warn_on_error(output::write(path, JUNIT, |out| {
                 junit::write("testimony check", &self.cases, out)
             }));
         }
@@ -269,21 +286,16 @@ fn to_object(answer: &CheckAnswer, next: Option<NextStep>, arguments: &CheckArgu
 
 fn leave_evidence(judged: &JudgedHistory, arguments: &CheckArguments) {
     let report = &judged.report();
-    let many = arguments.files.len() > 1;
-    if let Some(folder) = &arguments.evidence {
-        let folder = if many {
-            folder.join(folder_name(&judged.file.name))
-        } else {
-            folder.clone()
-        };
-        if console::warn_on_error(write_folder(judged, report, &folder)) {
-            console::progress(&format!("  evidence   {}", folder.display()));
-        }
+    if let Some(folder) = evidence_folder(arguments, &judged.file.name)
+        && console::warn_on_error(write_folder(judged, report, &folder))
+    {
+        console::progress(&format!("  evidence   {}", folder.display()));
     }
-    if let Some(path) = &arguments.html {
-        let path = page_path(path, judged, many);
+    if let Some(path) = page_path(arguments, &judged.file.name) {
         let page = report.to_html_with(&judged.explore(arguments.around));
-        if console::warn_on_error(write_to(&path, |out| out.write_all(page.as_bytes()))) {
+        if console::warn_on_error(output::write(&path, PAGE, |out| {
+            out.write_all(page.as_bytes())
+        })) {
             console::progress(&format!("  report     {}", path.display()));
             if arguments.open {
                 browser::open(&path);
@@ -292,12 +304,22 @@ fn leave_evidence(judged: &JudgedHistory, arguments: &CheckArguments) {
     }
 }
 
-/// The path of a history's HTML report. With several histories, each gets its own beside `path`.
-fn page_path(path: &Path, judged: &JudgedHistory, many: bool) -> std::path::PathBuf {
-    if !many {
-        return path.to_path_buf();
+/// The folder of a history's evidence. With several histories, each gets one in `--evidence`.
+fn evidence_folder(arguments: &CheckArguments, history: &str) -> Option<PathBuf> {
+    let folder = arguments.evidence.as_ref()?;
+    if arguments.files.len() == 1 {
+        return Some(folder.clone());
     }
-    path.with_file_name(format!("{}.html", folder_name(&judged.file.name)))
+    Some(folder.join(folder_name(history)))
+}
+
+/// The path of a history's page. With several histories, each gets its own beside `--html`.
+fn page_path(arguments: &CheckArguments, history: &str) -> Option<PathBuf> {
+    let path = arguments.html.as_ref()?;
+    if arguments.files.len() == 1 {
+        return Some(path.clone());
+    }
+    Some(path.with_file_name(format!("{}.html", folder_name(history))))
 }
 
 fn folder_name(name: &str) -> String {
@@ -319,7 +341,7 @@ fn write_folder(judged: &JudgedHistory, report: &Report<'_>, folder: &Path) -> R
         .with_context(|| format!("{} cannot be made", folder.display()))
         .map_err(Failure::Broken)?;
     judged.write_evidence(folder)?;
-    write_to(&folder.join("verdict.json"), |out| {
+    output::write(&folder.join(VERDICT_FILE), VERDICT, |out| {
         writeln!(out, "{}", report.to_json())
     })
 }

@@ -1,18 +1,19 @@
 //! `testimony convert`: a history from one format to another.
 
+use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
 use anyhow::anyhow;
 use serde::Serialize;
-use testimony_history::{Format, Recording, write, write_csv};
+use testimony_history::{Format, Recording, Value, write, write_csv};
 use testimony_report::{RunOutcome, counted};
 
 use crate::answer::{Answer, NextStep};
 use crate::commands::args::ConvertArguments;
 use crate::commands::terminal;
 use crate::files::compression;
-use crate::files::disk::write_to;
+use crate::files::disk::output::{self, Kind};
 use crate::files::history_file::{Unpaired, refuse_idle};
 use crate::files::reading::options::Reading;
 use crate::files::reading::{Beginning, doubts_in, format_named, initial};
@@ -20,6 +21,9 @@ use crate::judge::ambiguity::converted;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
+
+/// The key in the header that tells a conversion from a recording.
+const MARK: &str = "converted";
 
 /// The format of the output.
 #[derive(Clone, Copy)]
@@ -43,6 +47,20 @@ struct ConvertJson {
 /// changes the verdict.
 pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     let format = ConvertOutput::of(arguments)?;
+    let kind = Kind {
+        name: "marked as a conversion",
+        is_ours: if arguments.force {
+            |_| true
+        } else {
+            is_conversion
+        },
+        remedy: "name another file, or pass --force. A table has no room for the mark",
+    };
+    let is_printed = arguments.output.as_os_str() == "-";
+    if !is_printed {
+        output::check(&arguments.output, kind)?;
+    }
+
     let reading = arguments.reading.with_its_file()?;
     let mut input = Unpaired::load(&arguments.input, &reading, arguments.sort_by_time)?;
     refuse_idle(&input.name, &input.account.idle)?;
@@ -52,12 +70,19 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
     warn_of_ambiguities(&input, &ambiguities, format);
 
     complete_header(&mut input.recording, &reading)?;
-    let answer = if arguments.output.as_os_str() == "-" {
+    let answer = if is_printed {
         convert_to_stdout(&input.recording, format, arguments)?
     } else {
-        convert_to_file(&input.recording, format, &arguments.output)?
+        convert_to_file(&input.recording, format, &arguments.output, kind)?
     };
     Ok(terminal::conclude(arguments.format, "", &answer))
+}
+
+/// Whether a file has the mark in its header, which EDN keeps in a comment.
+fn is_conversion(file: File) -> bool {
+    let line = compression::unpacked(file).map(output::first_line_of);
+    let line = line.unwrap_or_default();
+    output::is_marked(line.trim_start_matches(";; testimony "), MARK)
 }
 
 /// Prints the parser's warnings, and also its notes, since a conversion has no report to hold them.
@@ -118,8 +143,9 @@ fn convert_to_file(
     recording: &Recording,
     format: ConvertOutput,
     path: &Path,
+    kind: Kind,
 ) -> Result<Answer, Failure> {
-    write_to(path, |out| {
+    output::write(path, kind, |out| {
         if compression::is_packed_name(path) {
             compression::pack(out, |out| format.write(recording, out))
         } else {
@@ -142,7 +168,7 @@ fn convert_to_file(
 }
 
 /// Writes the model, the promise, the level and the initial value from the user's options into the
-/// header.
+/// header, and marks it.
 fn complete_header(recording: &mut Recording, reading: &Reading) -> Result<(), Failure> {
     if let Some(model) = reading.model()? {
         recording.header.model = Some(model);
@@ -154,6 +180,7 @@ fn complete_header(recording: &mut Recording, reading: &Reading) -> Result<(), F
         recording.header.set_promise(promise);
     }
     recording.header.initial = initial(&recording.header, reading)?;
+    recording.header.set(MARK, Value::Bool(true));
     Ok(())
 }
 

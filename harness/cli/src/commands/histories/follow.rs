@@ -15,7 +15,7 @@ use testimony_report::{MANY, RunOutcome, completes_too_few, verdict_name};
 
 use crate::answer::Answer;
 use crate::commands::args::CheckArguments;
-use crate::commands::histories::check::Answers;
+use crate::commands::histories::check::{Answers, check_outputs};
 use crate::commands::histories::elle;
 use crate::commands::terminal;
 use crate::files::history_file::{HistoryFile, history_in, misspelt};
@@ -49,6 +49,7 @@ pub(crate) fn run(arguments: &CheckArguments) -> Result<RunOutcome, Failure> {
         return Err(Failure::usage(anyhow!("--follow takes one file")));
     };
     only_json_lines(arguments)?;
+    check_outputs(arguments)?;
 
     let path = history_in(path);
     let mut input = Input::open(&path)?;

@@ -10,7 +10,7 @@ use crate::answer::{Answer, NextStep};
 use crate::commands::args::ShrinkArguments;
 use crate::commands::clusters::shrink_run::{self, ShrinkJson};
 use crate::commands::terminal;
-use crate::files::disk::write_to;
+use crate::files::disk::output::{self, COUNTEREXAMPLE};
 use crate::judge::judged_history::JudgedHistory;
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -20,6 +20,10 @@ use crate::shell::failure::Failure;
 pub(crate) fn run(arguments: &ShrinkArguments) -> Result<RunOutcome, Failure> {
     if arguments.plan || (shrink_run::is_for(arguments) && !arguments.reading.names_a_property()) {
         return shrink_run::run(arguments);
+    }
+
+    if let Some(path) = &arguments.output {
+        output::check(path, COUNTEREXAMPLE)?;
     }
 
     let key = arguments.key.as_deref();
@@ -62,7 +66,7 @@ fn write_counterexample(
 ) -> Result<(), Failure> {
     let write = |out: &mut dyn Write| report.write_counterexample(out);
     match &arguments.output {
-        Some(path) => write_to(path, |out| write(out)),
+        Some(path) => output::write(path, COUNTEREXAMPLE, |out| write(out)),
         None if arguments.format.json => {
             fields.history = Some(terminal::text_of(write)?);
             Ok(())

@@ -1,12 +1,14 @@
-//! Tells a run folder that is as its run left it from one that a person has renamed or added to.
+//! Tells a run folder that is as its run left it from one that a person has renamed, edited or
+//! added to.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
-use std::fs;
+use std::fs::{self, Metadata};
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use crate::files::disk;
+use crate::files::disk::scratch::is_scratch;
 use crate::files::run_folder::{PAGE, RunFolder, SHRUNK, UNSHRUNK};
 
 /// The file that allows a run's folder to be removed. It has the outcome, once there is one.
@@ -73,9 +75,17 @@ pub(super) fn is_untouched(run: &Path) -> bool {
         let names = list.split(|byte| *byte == 0).map(OsStr::from_bytes);
         names.map(Path::new).collect()
     });
+    // Only the top-level files are compared, since a dying node may still write to its own.
+    let modified = |name: &Path| {
+        let about = fs::metadata(run.join(name)).ok().filter(Metadata::is_file);
+        about?.modified().ok()
+    };
+    let ended = modified(LIST.as_ref());
+    let is_edited = |path: &Path| path.iter().count() == 1 && modified(path) > ended;
+
     let is_of_the_run = |path: &PathBuf| match &listed {
-        _ if WRITTEN_LATER.iter().any(|name| path == Path::new(name)) => true,
-        Some(listed) => listed.contains(path.as_path()),
+        _ if WRITTEN_LATER.iter().any(|name| path == Path::new(name)) || is_scratch(path) => true,
+        Some(listed) => listed.contains(path.as_path()) && !is_edited(path),
         None => is_usual(path),
     };
     paths(run).iter().all(is_of_the_run) && RunFolder::has_its_own_name(run)

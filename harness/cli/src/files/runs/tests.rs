@@ -27,12 +27,12 @@ fn megabytes<const N: usize>(runs: &[PathBuf; N]) -> [u64; N] {
 }
 
 #[test]
-fn passes_go_first_then_data_then_findings_and_never_the_newest() {
+fn passes_go_first_then_data_then_broken_runs_and_never_the_newest() {
     let out = tempfile::tempdir().unwrap();
     let all = [
-        (1, "violation"),
+        (1, "undecided"),
         (2, "pass"),
-        (3, ""),
+        (3, "broken"),
         (4, "pass"),
         (5, "pass"),
     ];
@@ -44,9 +44,34 @@ fn passes_go_first_then_data_then_findings_and_never_the_newest() {
     assert_eq!(left(11, 99), [2, 2, 2, 2, 2]);
     assert_eq!(left(10, 99), [2, 0, 2, 2, 2]);
     assert_eq!(left(6, 99), [1, 0, 2, 0, 2]);
-    assert_eq!(left(6, 0), [1, 0, 1, 0, 2], "a full disk costs no finding");
+    assert_eq!(
+        left(6, 0),
+        [1, 0, 1, 0, 2],
+        "a full disk costs only passes and data"
+    );
     assert_eq!(left(4, 99), [0, 0, 1, 0, 2]);
     assert_eq!(left(0, 99), [0, 0, 0, 0, 2]);
+}
+
+#[test]
+fn a_red_or_killed_run_loses_only_its_data_unless_it_repeats_a_finding() {
+    let out = tempfile::tempdir().unwrap();
+    let mut runs = Runs::usual(out.path());
+    let all = [
+        (1, "violation", &["crash"][..]),
+        (2, "violation", &["crash"]),
+        (3, "violation", &["crash", "stall"]),
+        (4, "violation", &["stall"]),
+        (5, "violation", &[]),
+        (6, "", &[]),
+    ];
+    let all = all.map(|(second, mark, findings)| {
+        let run = run(out.path(), second, Some(mark));
+        runs.make_room(&run, &findings.iter().map(ToString::to_string).collect());
+        run
+    });
+    runs.prune(out.path(), 0, 0);
+    assert_eq!(megabytes(&all), [1, 0, 1, 0, 1, 1]);
 }
 
 #[test]
@@ -62,8 +87,8 @@ fn what_is_unmarked_renamed_linked_or_in_use_stays() {
         renamed,
         linked,
         run(out, 3, None),
-        run(out, 4, Some("")),
-        run(out, 5, Some("")),
+        run(out, 4, Some("pass")),
+        run(out, 5, Some("pass")),
     ];
     let _hold = Hold::on(&all[3]);
     Runs::usual(out).prune(out, 0, 0);

@@ -79,10 +79,9 @@ pub(crate) fn run(
         ..RunEnd::default()
     };
 
-    // An error is fatal, unless a resource such as disk space ran out after a violation was found.
     match result {
         Ok(ended) => run_end.summary = ended.summary,
-        Err(error) => fail_unless_violation_stands(error, &mut run_end, folder)?,
+        Err(error) => note_or_fail(error, &mut run_end, folder)?,
     }
 
     // A replay resolves relative paths from the directory that the command was called in.
@@ -135,16 +134,10 @@ fn build_runtime(threads: Threads) -> Result<Runtime, Failure> {
 }
 
 /// Notes a lab's error in `run_end` if the run can still be judged, and fails otherwise.
-fn fail_unless_violation_stands(
-    error: LabError,
-    run_end: &mut RunEnd,
-    folder: &Path,
-) -> Result<(), Failure> {
+fn note_or_fail(error: LabError, run_end: &mut RunEnd, folder: &Path) -> Result<(), Failure> {
     match error {
-        // A full disk or a lack of descriptors does not discard a violation that was already
-        // recorded.
-        LabError::Write { .. } | LabError::Shortage(_) if run_end.stopped_early.is_some() => {
-            run_end.why_broken.push(error.to_string());
+        LabError::Write { .. } | LabError::Shortage(_) => {
+            run_end.shortage = Some(error.to_string());
             Ok(())
         }
         // The history of a failed client program may accuse a correct system, so later commands

@@ -43,9 +43,7 @@ impl VirtualRun {
             };
             if !lines.is_empty() {
                 finding.lines.extend(lines);
-                console::warn_on_error(
-                    folder.replace(Finding::FILE, &Finding::to_lines(&findings)),
-                );
+                console::warn_on_error(folder.write(Finding::FILE, &Finding::to_lines(&findings)));
             }
             return;
         }

@@ -8,6 +8,7 @@ use std::{fs, io};
 
 use testimony_box::{Account, Caller, Order};
 
+use crate::files::disk::scratch::ScratchFolder;
 use crate::shell::stopwatch::Stopwatch;
 
 /// How long the model program may take to start. It is then ended, and the files that it has read
@@ -25,7 +26,7 @@ impl Caller for InterruptOnTimeout {
 /// Starts the model program without input in a sandbox like that of `run`, to learn which files it
 /// reads, such as the modules that it imports.
 pub(super) fn try_model(supervisor: Command, command: &str, run: &Order) -> io::Result<Account> {
-    let folder = tempfile::tempdir()?;
+    let folder = ScratchFolder::new()?;
     let script = format!("exec </dev/null >/dev/null 2>&1\n{command}");
     let words = ["/bin/sh", "-c", &script].map(str::to_owned);
     let mut order = Order::new(words.into(), folder.path().to_owned());

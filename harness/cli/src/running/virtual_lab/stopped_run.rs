@@ -7,13 +7,13 @@
 use std::path::PathBuf;
 
 use anyhow::{Context, anyhow};
-use tempfile::TempDir;
 use testimony_box::{Account, Breakpoint, Stopped, StoppedProcess};
 use testimony_engine::NodeName;
 
 use super::breakpoints::{self, node_on};
 use super::watcher::Watcher;
 use super::{VirtualRun, dependencies, holds, run_end, supervisor, take_error_report};
+use crate::files::disk::scratch::ScratchFolder;
 use crate::files::run_folder::RunFolder;
 use crate::running::secrets;
 use crate::running::stopping::{self, Occasion, When};
@@ -26,7 +26,7 @@ pub(crate) struct StoppedRun {
     stopped: Stopped,
     /// Whether the run so far equals the one in which its breakpoint was found.
     pub(super) is_same: bool,
-    _folder: TempDir,
+    _folder: ScratchFolder,
 }
 
 impl VirtualRun {

@@ -214,16 +214,16 @@ impl<'a> HuntSetup<'a> {
     }
 
     /// Where the hunt keeps its results and its page. Plain seeds have neither.
-    pub(super) fn result_files(&self) -> ResultFiles {
+    pub(super) fn claim_result_files(&self) -> Result<ResultFiles, Failure> {
         let out = &self.options.storage.out;
         if self.options.variety == Variety::Seeds {
-            return ResultFiles::default();
+            return Ok(ResultFiles::default());
         }
         if !self.options.shares_folder {
-            return ResultFiles::choose_for_hunt(out, self.options.shard);
+            return ResultFiles::claim_for_hunt(out, self.options.shard);
         }
         let hash = xxh64(self.usual.to_toml().as_bytes(), 0) >> u32::BITS;
-        ResultFiles::beside(out.join(format!("hunt-{hash:08x}.json")))
+        ResultFiles::claim_with_page(out, &format!("hunt-{hash:08x}.json"))
     }
 
     /// Whether the runs are in real time, and can go on at once without disturbing each other.

@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tempfile::TempDir;
 use testimony_engine::{Plan, RunSpec};
 
 use super::allowance::ShrinkBudget;
@@ -15,6 +14,7 @@ use crate::campaign::repetition::interleaved;
 use crate::campaign::schedule::RunId;
 use crate::campaign::workers::{StopRequest, Workers};
 use crate::files::disk;
+use crate::files::disk::scratch::ScratchFolder;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::{Hold, Runs};
 use crate::judge::decided_run::DecidedRun;
@@ -43,7 +43,7 @@ pub(super) struct Tries<'a> {
     workers: Workers<'a>,
     jobs: usize,
     since_last_message: Stopwatch,
-    _scratch: TempDir,
+    _scratch: ScratchFolder,
     _hold: Hold,
 }
 
@@ -77,7 +77,7 @@ impl<'a> Tries<'a> {
 
         // Most runs are thrown away, so put them in a temporary folder and do not repeat them.
         disk::make_out(&options.out)?;
-        let scratch = tempfile::tempdir_in(&options.out)?;
+        let scratch = ScratchFolder::new_in(&options.out)?;
         let storage_without_pruning = Runs::unlimited(scratch.path());
         let mut runner = Runner::new(storage_without_pruning, &options.limits);
         runner.repeats_findings = false;

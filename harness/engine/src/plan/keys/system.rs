@@ -29,7 +29,7 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// the node's environment variables
     "system.start.env": Map(&Text) = r#"{ PORT = "{port}" }"# {}
     /// files that are written before the node's first start, each with `path` and `text`
-    "system.start.files": FILES = r#"[{ path = "node.conf", text = "port {port}" }]"# {}
+    "system.start.files": FILES = r#"[{ path = "{data}/conf", text = "port {port}" }]"# {}
     /// the format of `{peers}` and `{members}`
     "system.start.peer": PEER = r#"{ each = "{ip}:{port}" }"#,
         default "`each` is `{node}={ip}:{port}`, `separator` is `,`" {}

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
-use tempfile::TempDir;
+
+use crate::files::disk::scratch::ScratchFolder;
 
 /// Variables with which a hook or `git rebase --exec` would point git back at the user's work tree.
 const OF_THE_CALLER: [&str; 3] = ["GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"];
@@ -15,7 +16,7 @@ pub(super) struct WorkTree {
     here: PathBuf,
     /// The path from the top of the repository to `here`.
     prefix: String,
-    top: TempDir,
+    top: ScratchFolder,
     /// The good and the bad commit at the ends of the range.
     pub(super) good: String,
     pub(super) bad: String,
@@ -37,9 +38,7 @@ impl WorkTree {
             "in {range}, the good commit has to be an ancestor of the bad one"
         );
 
-        let top = tempfile::Builder::new()
-            .prefix("testimony-bisect-")
-            .tempdir()?;
+        let top = ScratchFolder::new()?;
         let path = top.path().to_string_lossy();
         git(&here, &["worktree", "add", "--detach", &path, &bad])?;
         Ok(WorkTree {
