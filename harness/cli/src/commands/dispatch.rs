@@ -182,7 +182,7 @@ fn dispatch(arguments: &Arguments) -> Result<u8, Failure> {
             testimony_lab::compose::serve_as_sidecar(std::io::stdin().lock(), std::io::stdout())?;
             Ok(0)
         }
-        Command::Virtual => runner::real::run_in_the_box(),
+        Command::Virtual => runner::real::run_in_the_box().map(|()| 0),
         Command::Worker(worker) => workers::work(&worker.folder, arguments.inside),
         Command::Shard(arguments) => shard::run(arguments),
         Command::Try if arguments.inside => doctor::try_out(),

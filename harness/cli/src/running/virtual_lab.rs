@@ -41,8 +41,8 @@ use watcher::Watcher;
 /// The hidden subcommands that start the box's supervisor, and the harness inside the box.
 const SUPERVISOR: &str = "__box";
 const HARNESS: &str = "__boxed";
-/// The exit code of the harness in the box if it has run out of space or descriptors.
-pub(super) const SHORTAGE: u8 = 5;
+/// A disk with fewer free bytes than this is full.
+const FREE_BYTES_MIN: u64 = 100_000;
 /// The subfolder for the second run of a failed plan. It is kept only if that run differs from the
 /// first.
 const SECOND: &str = "second";
@@ -110,7 +110,10 @@ impl VirtualRun {
         may_replay: bool,
         judge: impl FnOnce(RunEnd) -> Result<DecidedRun, Failure>,
     ) -> Result<DecidedRun, Failure> {
-        let execution = self.run_first_time(folder)?;
+        let execution = match self.run_first_time(folder) {
+            Ok(execution) => execution,
+            Err(failure) => return judge(end_on_full_disk(folder).ok_or(failure)?),
+        };
 
         // A busy-wait loop is only deterministic if the sandbox knows it in advance, so start over.
         if let Ending::FoundLoop(address) = &execution.ending {
@@ -127,7 +130,9 @@ impl VirtualRun {
         if may_replay && !self.was_interrupted() {
             self.add_crash_backtraces(folder, error_report.as_mut(), &execution);
         }
-        let result = self.prepare_for_judging(folder, &execution, error_report)?;
+        let result = self
+            .prepare_for_judging(folder, &execution, error_report)
+            .or_else(|failure| end_on_full_disk(folder).ok_or(failure))?;
         let mut verdict = judge(result)?;
 
         // The user will want to reproduce a violation, so confirm it and keep the files it needs.
@@ -470,23 +475,21 @@ fn run_end(
     if matches!(account.ending, Ending::Exited(0)) {
         return folder.run_end().map_err(Failure::Broken);
     }
-    if matches!(account.ending, Ending::Exited(code) if code == i32::from(SHORTAGE)) {
-        let untold = || {
-            format!(
-                "{} cannot be written; is the disk full?",
-                folder.path().display()
-            )
-        };
-        return Ok(RunEnd {
-            shortage: Some(failure.map_or_else(untold, |failure| failure.why)),
-            ..RunEnd::default()
-        });
-    }
     if has_events && let Some(end) = partial_run_end(&account.ending) {
         return Ok(end);
     }
     let cause = explain_early_end(&account.ending, failure);
     Err(with_differences(cause, account))
+}
+
+/// The summary of a run that has failed while its disk is full. The disk is measured, since the box
+/// cannot write down why it has failed.
+fn end_on_full_disk(folder: &RunFolder) -> Option<RunEnd> {
+    let is_full = disk::free(folder.path())? < FREE_BYTES_MIN;
+    is_full.then(|| RunEnd {
+        shortage: Some("its files cannot be written, because the disk is full".to_owned()),
+        ..RunEnd::default()
+    })
 }
 
 /// The summary of a run that stalled, ran out of time or was interrupted. `None` for any other.

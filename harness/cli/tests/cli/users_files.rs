@@ -368,9 +368,12 @@ fn a_full_disk_hides_no_wrong_answer_of_real_servers_and_accuses_no_correct_ones
             let folder = tempdir().unwrap();
             let line = format!(
                 "mkdir small && unshare --map-root-user --mount sh -c '
-                 mount -t tmpfs -o size=600k none small &&
-                 testimony run --lab {lab} {system} --nodes 3 --nemesis halves --time 60s \
-                 --seed 1 --to-the-end --out small'"
+                 mount -t tmpfs -o size=50m none small
+                 testimony run --lab {lab} {system} --nodes 3 --rate 50 --nemesis halves \
+                     --time 600s --seed 1 --to-the-end --out small &
+                 until [ $(cat small/latest/injections.jsonl | wc -l) -ge 3 ]; do sleep 0.1; done
+                 cat /dev/zero > small/filler
+                 wait $!'"
             );
             in_shell(folder.path(), &line).exits_with(code);
         }

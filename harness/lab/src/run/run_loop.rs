@@ -619,7 +619,12 @@ fn with_refused_calls(error: LabError, calls: Vec<String>) -> LabError {
 
 fn record_ending(folder: &Folder, ending: &EndRecord) -> Result<(), LabError> {
     let path = folder.file(EndRecord::FILE);
-    std::fs::write(&path, ending.to_json()).map_err(LabError::write(&path))
+    let written = std::fs::write(&path, ending.to_json());
+    if written.is_err() {
+        // A torn file would keep every command from reading the run.
+        let _ = std::fs::remove_file(&path);
+    }
+    written.map_err(LabError::write(&path))
 }
 
 /// Has the lab and the logs report the nodes' events, if triggers wait for any.

@@ -7,10 +7,9 @@ use super::Runner;
 use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::DecidedRun;
 use crate::running::labs::{self, Launch, failed_start};
-use crate::running::virtual_lab::{self, VirtualRun};
+use crate::running::virtual_lab::VirtualRun;
 use crate::running::{buffering, machine, planning, secrets};
 use crate::shell::failure::Failure;
-use crate::shell::failure::stored::{self, StoredFailure};
 
 /// Runs the plan in its lab, and judges it. A plan that cannot be started is refused before it gets
 /// a folder.
@@ -45,25 +44,17 @@ pub(super) fn perform(
 }
 
 /// The entry point of the harness inside the box of the virtual lab. It only records, and goes on
-/// to the end: a stop at the first violation would come at a moment of real time. Returns
-/// the exit code.
-pub(crate) fn run_in_the_box() -> Result<u8, Failure> {
+/// to the end: a stop at the first violation would come at a moment of real time.
+pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
     let mut spec = folder.plan().map_err(Failure::Broken)?;
     // Use the server's recorded path, since the box has another working directory and may have
     // another `PATH`.
     spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|ran| ran.path));
     let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
-    let mut end = secrets::redact(ended, &secrets::look_up(&spec)?)?;
-
-    let failure = match end.shortage.take() {
-        Some(why) => StoredFailure::broken(why),
-        None => match folder.close(&end) {
-            Ok(()) => return Ok(0),
-            Err(failure) => StoredFailure::of(&failure),
-        },
-    };
-    // On a full disk only the exit code gets out.
-    let _ = failure.write(&folder.file(stored::FILE));
-    Ok(virtual_lab::SHORTAGE)
+    let end = secrets::redact(ended, &secrets::look_up(&spec)?)?;
+    match end.shortage {
+        Some(why) => Err(Failure::Broken(anyhow::anyhow!(why))),
+        None => folder.close(&end),
+    }
 }
