@@ -6,7 +6,7 @@ pub(crate) mod misspelt;
 mod promise;
 mod reader;
 mod transactions;
-mod untested;
+pub(crate) mod untested;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

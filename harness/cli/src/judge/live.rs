@@ -1,5 +1,7 @@
 //! Judges a history while it is still being written.
 
+use std::collections::HashMap;
+
 use anyhow::anyhow;
 use serde_json::Value as Json;
 use testimony_checker::stream::Tickets;
@@ -9,8 +11,10 @@ use testimony_history::{
     Event, EventReader, Format, Function, Header, Kind, Level, Micro, Model, OnlinePairing, Paired,
     PlacedEvent, Property, Value,
 };
+use testimony_report::MANY;
 
 use crate::files::compression;
+use crate::files::history_file::untested::tests_enough;
 use crate::files::reading::initial;
 use crate::files::reading::options::Reading;
 use crate::shell::console;
@@ -27,6 +31,10 @@ pub(crate) struct Live {
     /// How many operations have completed so far.
     completed: u64,
     shows_an_update: bool,
+    /// How many completed updates have no answer of their own.
+    updates: u64,
+    /// How many of them each key has had since its last answer.
+    unread_updates: HashMap<Option<Value>, u64>,
     /// Whether a named process has made a call. Only the full check takes such calls into account.
     pub(crate) has_named_calls: bool,
 }
@@ -54,8 +62,8 @@ pub(crate) struct LiveEnd {
     pub(crate) operations: u64,
     pub(crate) completed: u64,
     pub(crate) keys: usize,
-    /// Whether an answer showed an update. If none did, the history may have tested nothing.
-    pub(crate) shows_an_update: bool,
+    /// Whether answers have tested enough updates. If not, only the full check can tell.
+    pub(crate) is_surely_tested: bool,
 }
 
 impl Live {
@@ -68,6 +76,8 @@ impl Live {
             judge: None,
             completed: 0,
             shows_an_update: false,
+            updates: 0,
+            unread_updates: HashMap::new(),
             has_named_calls: false,
         }
     }
@@ -75,6 +85,35 @@ impl Live {
     /// The header, once it has been read.
     pub(crate) fn header(&self) -> Option<&Header> {
         self.reader.header()
+    }
+
+    /// Counts the updates that no answer has followed yet. If unsure it counts too many, which only
+    /// costs a full check.
+    fn count_unread_updates(&mut self, event: &Event) {
+        if event.kind != Kind::Ok {
+            return;
+        }
+        match event.f {
+            Function::Txn => {}
+            Function::Dequeue
+                if event
+                    .value
+                    .as_ref()
+                    .is_some_and(|value| *value != Value::Null) =>
+            {
+                if let Some(unread) = self.unread_updates.get_mut(&event.key) {
+                    *unread = unread.saturating_sub(1);
+                }
+            }
+            Function::Read | Function::Dequeue | Function::Cas | Function::Acquire => {
+                self.unread_updates.remove(&event.key);
+            }
+            _ if event.result.is_some() => drop(self.unread_updates.remove(&event.key)),
+            _ => {
+                self.updates += 1;
+                *self.unread_updates.entry(event.key.clone()).or_default() += 1;
+            }
+        }
     }
 
     /// Parses the next bytes of the history, and passes their events to the check.
@@ -92,6 +131,7 @@ impl Live {
                 .header()
                 .and_then(|header| header.initial.as_ref());
             self.shows_an_update = self.shows_an_update || shows_an_update(&event.event, initial);
+            self.count_unread_updates(&event.event);
             self.has_named_calls |= self.reading.is_named_call(&event.event);
             let judge = self.judge()?;
             let pushed = judge.pairing.push(event, &mut judge.paired);
@@ -157,7 +197,11 @@ impl Live {
             property: judge.property,
             operations: judge.pairing.operations(),
             completed: self.completed,
-            shows_an_update: self.shows_an_update,
+            is_surely_tested: (self.shows_an_update || judge.pairing.operations() < MANY)
+                && tests_enough(
+                    self.updates - self.unread_updates.values().sum::<u64>(),
+                    self.updates,
+                ),
             keys,
             verdict,
         })

@@ -255,3 +255,33 @@ fn a_brief_report_keeps_the_hint_that_a_lock_may_be_reentrant() {
         .exits_with(1)
         .says(&["--promise reentrant"]);
 }
+
+#[test]
+fn an_update_is_tested_only_by_a_later_answer_about_its_key() {
+    let folder = tempfile::tempdir().unwrap();
+    let call = |f: &str, key: &str, argument: Value, answer: Value| {
+        let line =
+            |kind, value| json!({"process": 0, "type": kind, "f": f, "key": key, "value": value});
+        format!("{}\n{}\n", line("invoke", argument), line("ok", answer))
+    };
+    let updates = |f| String::from_iter((1..=30).map(|n| call(f, "x", n.into(), n.into())));
+    let answer = |f, key, value| call(f, key, Value::Null, value);
+    let early = call("write", "x", 0.into(), 0.into()) + &answer("read", "x", 0.into());
+    let dequeues = |last| String::from_iter((1..=last).map(|n| answer("dequeue", "x", json!(n))));
+    for (model, calls, code) in [
+        ("kv", updates("write") + &answer("read", "x", 30.into()), 0),
+        (
+            "kv",
+            updates("write") + &answer("read", "y", Value::Null),
+            4,
+        ),
+        ("kv", early + &updates("write"), 4),
+        ("queue", updates("enqueue") + &dequeues(3), 0),
+        ("queue", updates("enqueue") + &dequeues(2), 4),
+    ] {
+        let header = json!({"testimony": 1, "model": model});
+        file(folder.path(), "h", format!("{header}\n{calls}"));
+        typed(folder.path(), "check h").exits_with(code);
+        typed(folder.path(), "check h --follow --until-quiet 10ms").exits_with(code);
+    }
+}

@@ -333,7 +333,8 @@ fn of_a_long_order_the_beginning_and_the_end_are_told() {
     }
     events.push((0, "invoke", "dequeue", ""));
     events.push((0, "ok", "dequeue", ",\"value\":0"));
-    let said = run_on(&["explain"], "h.jsonl", &lines("queue", &events), 0).stdout;
+    // One dequeue tests too little for a pass, which does not change the order.
+    let said = run_on(&["explain"], "h.jsonl", &lines("queue", &events), 4).stdout;
     has(
         &said,
         &[

@@ -72,7 +72,8 @@ impl Report<'_> {
             )),
             Warning::NothingTold if self.model == Model::Txn => Some(NO_WRITE_READ.to_owned()),
             Warning::NothingTold => Some(
-                "No answer was recorded that any order could contradict, so nothing was tested."
+                "Next to nothing was tested, since an update counts only if its key is read afterwards. \
+                 End the history with a read of each key."
                     .to_owned(),
             ),
             _ => None,

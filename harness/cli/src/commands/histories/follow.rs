@@ -11,7 +11,7 @@ use serde_json::{Value as Json, json};
 use testimony_checker::StreamVerdict;
 use testimony_history::Model;
 use testimony_report::junit::Case;
-use testimony_report::{MANY, RunOutcome, completes_too_few, verdict_name};
+use testimony_report::{RunOutcome, completes_too_few, verdict_name};
 
 use crate::answer::Answer;
 use crate::commands::args::CheckArguments;
@@ -188,7 +188,7 @@ impl Followed {
     /// Whether the history is legal, with nothing suspicious that a full check should look at.
     fn has_clearly_passed(&self) -> bool {
         let end = &self.end;
-        let is_tested = end.shows_an_update || end.operations < MANY || end.completed == 0;
+        let is_tested = end.is_surely_tested || end.completed == 0;
         end.verdict == StreamVerdict::Linearizable && is_tested && !self.has_doubts
     }
 
