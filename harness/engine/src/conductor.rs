@@ -105,6 +105,8 @@ pub struct Conductor {
     first_recovery: Option<Duration>,
     /// When each node first served after a fault began or ended.
     settled_at: BTreeMap<NodeName, Nanos>,
+    /// The calls that no fault has disturbed, by the name of their function.
+    calm_calls: BTreeMap<String, monitoring::calm_calls::CalmCallsOfFunction>,
     /// The nodes through which an update has completed since the last heal. A read counts if the
     /// workload has no updates.
     served_nodes: BTreeSet<NodeName>,
@@ -189,6 +191,7 @@ impl Conductor {
             healed_at: None,
             recovered_after: None,
             settled_at: BTreeMap::new(),
+            calm_calls: BTreeMap::new(),
             served_nodes: BTreeSet::new(),
             first_request_at: BTreeMap::new(),
 

@@ -53,7 +53,7 @@ const KEYS: &str = "
     findings.patience = '3s' | process virtual netns compose external maelstrom
     findings.take_away = 'pause' | process virtual netns maelstrom
     findings.needs_restart = ['pause-one'] | process virtual netns compose maelstrom
-    findings.panic = 'finding' | process virtual netns compose maelstrom
+    findings.panic = 'warning' | process virtual netns compose maelstrom
     findings.expected_exits = [{ code = 3 }] | process virtual netns compose maelstrom
     triggers = [{ on = 'sync', strike = 'kill' }] | virtual netns sim
     max_txn_length = 2 |

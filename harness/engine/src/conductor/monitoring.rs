@@ -1,6 +1,6 @@
 //! Tells the monitor what the conductor knows of faults and calls.
 
-mod calm_calls;
+pub(super) mod calm_calls;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -199,6 +199,9 @@ impl Conductor {
                 let home = self.plan.home(process);
                 self.monitor
                     .refused(open.invoked_at, self.now, &home, &open.node, error);
+                if self.is_prompt(open) && self.is_present(&open.node) {
+                    self.monitor.refused_promptly(self.now, &open.node);
+                }
             }
         }
     }

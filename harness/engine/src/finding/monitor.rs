@@ -36,6 +36,9 @@ use controls::Controls;
 use members::RemovedNodes;
 use panics::Panics;
 
+/// How long a node that exits of a panic may take to do so.
+const EXIT_TIME: Duration = Duration::from_secs(2);
+
 /// The findings of one run. The [`Conductor`](crate::Conductor) tells it of faults and calls, and
 /// the lab tells it of the nodes.
 #[derive(Clone, Debug, Default)]
@@ -71,6 +74,8 @@ pub struct Monitor {
     restarts: BTreeMap<NodeName, Nanos>,
     interrupted_at: Option<Nanos>,
     panics: Panics,
+    /// The updates that each node has refused at once, since it last served or a fault changed.
+    refusals: BTreeMap<NodeName, waits::Refusals>,
     patience: Patience,
     advances: Advances,
     /// When a fault last began or ended, or an update last completed, in the time of faults.
@@ -128,13 +133,8 @@ impl Monitor {
         all.extend(self.two_leaders());
         all.extend(self.interrupted_lapse());
 
-        // A panic that ends its node is a crash, or has the excuse of that exit.
-        for panic in self.panics.all() {
-            let has_ended = self
-                .ended
-                .iter()
-                .any(|ended| panic.nodes[0] == ended.node && ended.lines.contains(&panic.lines[0]));
-            if !has_ended && !self.found.iter().any(|found| found.lines == panic.lines) {
+        for panic in self.survived_panics() {
+            if !self.found.iter().any(|found| found.lines == panic.lines) {
                 all.push(panic.clone());
             }
         }
@@ -149,6 +149,15 @@ impl Monitor {
 
         all.sort_by_key(|finding| (finding.severity, finding.time));
         all
+    }
+
+    /// Leaves out a panic that ends its node, which is a crash or has the excuse of that exit.
+    fn survived_panics(&self) -> impl Iterator<Item = &Finding> {
+        self.panics.all().iter().filter(|panic| {
+            let mut exits = self.ended.iter();
+            !exits
+                .any(|ended| panic.nodes[0] == ended.node && ended.lines.contains(&panic.lines[0]))
+        })
     }
 
     /// The rules that define a finding in this run.
@@ -308,6 +317,7 @@ impl Monitor {
             .replicas(&Vec::from_iter(positions), self.patience.begin(now));
 
         states.retain(|node, _| !self.faults.damaged.contains(node));
+        self.replicas.note_digests(&states);
         let excuse = self.excuses.excuse(Excusable::Divergence, now);
         let replicas = match excuse {
             Some(_) => &mut self.excused_replicas,
@@ -555,9 +565,12 @@ impl Monitor {
             let is_outage = matches!(finding.symptom(), Some(Symptom::Outage | Symptom::Frozen));
             (finding.kind.is_own() || is_outage) && finding.severity != Severity::Warning
         };
+        // An exit that the scenario expects may begin with a panic, so wait for it.
+        let is_certain =
+            |panic: &Finding| panic.is_violation() && self.ticked_at.since(panic.time) >= EXIT_TIME;
         self.found.iter().any(ends_faults)
             || self.has_crash()
-            || self.panics.all().iter().any(Finding::is_violation)
+            || self.survived_panics().any(is_certain)
     }
 
     /// Whether the run cannot pass any more, so that no long wait is worth its time.

@@ -171,6 +171,41 @@ pub(super) fn is_panic(line: &str) -> bool {
         || PANICS.iter().any(|words| line.contains(words))
 }
 
+/// Whether a panic only says that a connection broke, as faults and impatient clients make them do.
+/// The thread that served it ends, and many servers are right to let it.
+pub(super) fn is_about_connection(panic: &[String]) -> bool {
+    // The names in the C library, and in the errors of Rust, Go, Java, Python and Node.js, without
+    // their spaces and capitals.
+    const ERRORS: [&str; 17] = [
+        "brokenpipe",
+        "epipe",
+        "connectionreset",
+        "econnreset",
+        "connectionrefused",
+        "econnrefused",
+        "connectionaborted",
+        "connectionclosed",
+        "connectiontimedout",
+        "closednetworkconnection",
+        "notconnected",
+        "noroutetohost",
+        "hostunreachable",
+        "socketexception",
+        "sockettimeoutexception",
+        "connectexception",
+        "closedchannelexception",
+    ];
+
+    // Rust's first line only names a place, such as a file `pipe.rs`.
+    let said = panic.last().map_or("", String::as_str).to_lowercase();
+    let words = said.split(|letter: char| !letter.is_ascii_alphabetic());
+    let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+    (0..words.len()).any(|first| {
+        let rest = words[first..].concat();
+        ERRORS.iter().any(|error| rest.starts_with(error))
+    })
+}
+
 /// Whether a line only records an HTTP request, as a server's access log does: it has a method and
 /// a path, and no word of trouble.
 #[doc(hidden)]

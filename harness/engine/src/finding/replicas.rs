@@ -1,6 +1,6 @@
 //! Compares the replicas' states: at equal positions during a run, and outright after it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::output::shortened;
@@ -96,6 +96,8 @@ pub(super) type States = BTreeMap<NodeName, ReplicaState>;
 pub(super) struct Replicas {
     /// How often, and since when, two nodes have differed at equal positions without agreeing.
     mismatches: BTreeMap<(NodeName, NodeName), Mismatch>,
+    /// The first two different digests that any nodes have shown.
+    digests: BTreeSet<String>,
     /// The states that were read after the run.
     final_states: Option<FinalStates>,
     /// How long after the run the replicas were seen to be equal, if any two could be compared.
@@ -185,6 +187,20 @@ pub(super) enum Settling {
 }
 
 impl Replicas {
+    pub(super) fn note_digests(&mut self, states: &States) {
+        for digest in states.values().filter_map(|state| state.parts.get(&None)) {
+            if self.digests.len() < 2 {
+                self.digests.insert(digest.clone());
+            }
+        }
+    }
+
+    /// Whether no update has changed the digest, as when it is the text of an error. Equal digests
+    /// then say nothing about the replicas.
+    pub(super) fn has_constant_digest(&self) -> bool {
+        self.digests.len() == 1
+    }
+
     /// Compares the nodes that are at equal positions.
     pub(super) fn compare(
         &mut self,

@@ -11,8 +11,7 @@ use crate::proof::Proof;
 use crate::units::pattern::LinePattern;
 use crate::units::span;
 
-/// The rules that define a finding. By default every kind does, except a panic that the node
-/// survives.
+/// The rules that define a finding. By default every kind does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -73,7 +72,7 @@ pub struct FindingRules {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PanicRule {
-    /// A logged panic makes the run a violation.
+    /// A logged panic makes the run a violation, unless it is about a broken connection.
     Finding,
     /// The report shows a logged panic as a warning.
     Warning,
@@ -140,7 +139,7 @@ impl Default for FindingRules {
             stall: true,
             divergence: true,
             two_leaders: true,
-            panic: PanicRule::Warning,
+            panic: PanicRule::Finding,
             patience: None,
             assertions: true,
             require_assertions: false,

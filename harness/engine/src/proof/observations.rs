@@ -15,6 +15,12 @@ use crate::units::nanos::Nanos;
 pub struct Observations {
     /// The calls that no fault disturbed, for each function of which such a call has failed.
     pub calm_calls: BTreeMap<String, CalmCalls>,
+    /// The same for single keys, by their text, if their calls have failed again and again.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub calm_calls_of_keys: BTreeMap<String, BTreeMap<String, CalmCalls>>,
+    /// Whether every digest of a replica was the same from the first read to the last.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_constant_digest: bool,
     /// Whether the last final read that failed was answered with an error, and did not time out.
     pub is_read_refused: bool,
     /// How far the run lowered its load, if it did.
@@ -125,6 +131,9 @@ pub struct CalmCalls {
     pub failed: u64,
     /// How many of the `failed` calls came after the function's last completion.
     pub failed_at_end: u64,
+    /// How many of the `failed` calls were refused at once by a node that had just completed that
+    /// function. An outage counts once for each node, however many calls it fails.
+    pub relapses: u64,
     /// If the function did not complete for a whole patience, how many calls failed in that time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_in_patience: Option<u64>,
@@ -152,6 +161,11 @@ impl Observations {
 }
 
 impl CalmCalls {
+    /// Whether the failures are no few outages, as of elections, but go on beside completed calls.
+    pub fn keeps_failing(&self) -> bool {
+        self.relapses >= 10
+    }
+
     pub fn unsuccessful(&self) -> u64 {
         self.failed.saturating_add(self.refused)
     }

@@ -10,9 +10,14 @@ use super::{Evidence, Gap, ProofState, Reason};
 const FAILURES_MIN: u64 = 20;
 /// Fewer are, if the run lacks completed calls because of them.
 const FAILURES_MIN_IF_LACKING: u64 = 5;
+/// The share of a function's calls that may fail. A plain write that a conflict has aborted looks
+/// like any other failure, and a correct PostgreSQL aborts a quarter of our transactions.
+const PERCENT_MAX: u128 = 33;
+/// The share for one key, since conflicts gather on the busiest.
+const PERCENT_MAX_OF_KEY: u128 = 50;
 
-/// Leaves the run open if the calls of a function failed on nodes that had served since the last
-/// fault. A wrong request in the scenario looks the same, so the system is not accused.
+/// Leaves the run open if the calls of a function or a key failed on nodes that had served since
+/// the last fault. A wrong request in the scenario looks the same, so nothing is accused.
 pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let Some(seen) = evidence.observations() else {
         return Vec::new();
@@ -24,22 +29,38 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
 
     let shortcomings = evidence.summary.shortcomings_of(evidence.plan);
     let is_overloaded = seen.lowered_load.is_some();
+    let gap = |function: &String, key: Option<&String>, calls: &CalmCalls| Gap {
+        proof: Proof::Calls,
+        state: ProofState::Open(Blame::Test),
+        reason: Reason::FailedCalls {
+            function: function.clone(),
+            key: key.cloned(),
+            calls: calls.clone(),
+        },
+    };
+
     for (function, calls) in &seen.calm_calls {
         let explains = |shortcoming| explains(function, calls, shortcoming, is_overloaded);
         let has_stopped = calls.failed_at_end >= FAILURES_MIN
             || calls.failed_in_patience >= Some(FAILURES_MIN_IF_LACKING);
-        if has_stopped || shortcomings.iter().any(explains) {
-            return vec![Gap {
-                proof: Proof::Calls,
-                state: ProofState::Open(Blame::Test),
-                reason: Reason::FailedCalls {
-                    function: function.clone(),
-                    calls: calls.clone(),
-                },
-            }];
+        if has_stopped || fails_over(PERCENT_MAX, calls) || shortcomings.iter().any(explains) {
+            return vec![gap(function, None, calls)];
+        }
+    }
+    for (key, functions) in &seen.calm_calls_of_keys {
+        for (function, calls) in functions {
+            if fails_over(PERCENT_MAX_OF_KEY, calls) {
+                return vec![gap(function, Some(key), calls)];
+            }
         }
     }
     Vec::new()
+}
+
+/// Whether more than this share of the calls have failed, and not only in a few outages.
+fn fails_over(percent: u128, calls: &CalmCalls) -> bool {
+    let all = u128::from(calls.completed) + u128::from(calls.unsuccessful());
+    calls.keeps_failing() && u128::from(calls.failed) * 100 > all * percent
 }
 
 /// Whether the failures of this function are why the run has the shortcoming.

@@ -144,6 +144,13 @@ impl RunProperties {
         };
         let is_checked = required.contains(&Proof::Replicas);
         properties.note(RunProperty::Replicas, is_checked, key);
+        if evidence
+            .observations()
+            .is_some_and(|seen| seen.has_constant_digest)
+        {
+            let replicas = properties.0.entry(RunProperty::Replicas).or_default();
+            replicas.obstacle = Some("no update has changed the digest".to_owned());
+        }
         properties
     }
 

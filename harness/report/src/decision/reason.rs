@@ -35,6 +35,8 @@ pub(crate) enum Reason {
     ProgressUnwatched,
     FailedCalls {
         function: String,
+        /// The key, if the calls on other keys did not fail as often.
+        key: Option<String>,
         calls: CalmCalls,
     },
     IneffectiveFault {
@@ -100,10 +102,16 @@ impl fmt::Display for Reason {
                 "Excuses, exits and failed heals left less than a tenth of the time to judge \
                  `require_progress`. If no heal has failed, lengthen `nemesis.gap`.",
             ),
-            Reason::FailedCalls { function, calls } => write!(
+            Reason::FailedCalls {
+                function,
+                key,
+                calls,
+            } => write!(
                 f,
-                "{} of `{function}` failed under no fault, the last with: {}",
+                "{} of `{function}`{} failed under no fault, the last with: {}",
                 phrase::counted(calls.unsuccessful(), "call"),
+                key.as_ref()
+                    .map_or_else(String::new, |key| format!(" on the key {key}")),
                 calls.last_error
             ),
             Reason::IneffectiveFault { name, note } => {

@@ -158,11 +158,11 @@ mod slow {
     }
 
     #[test]
-    fn an_expected_exit_and_a_survived_panic_are_warnings() {
+    fn an_expected_exit_and_a_panic_about_a_connection_are_warnings() {
         // A follower gets only a few calls in a run.
         let line = "if not os.path.exists('gone'):
                 if self.calls == 3: open('gone', 'w'); os._exit(3)
-            elif self.calls == 1: os.write(2, b'AssertionError: odd\\n')";
+            elif self.calls == 1: os.write(2, b'AssertionError: broken pipe\\n')";
         let Some(folder) = server(line, "findings.expected_exits = [{ code = 3 }]") else {
             return;
         };
@@ -176,7 +176,8 @@ mod slow {
         for then in ["threading.Event().wait()", "list(iter(os.getppid, None))"] {
             let panic = "self.calls == 21 and os.write(2, b'AssertionError: odd\\n')";
             let line = format!("if self.calls > 20: {panic}; {then}");
-            let keys = "recovery = '1s'\nfindings.patience = '1s'\nlab = 'virtual'";
+            let keys = "recovery = '1s'\nfindings = { patience = '1s', panic = 'warning' }\n\
+                        lab = 'virtual'";
             let Some(folder) = server(&line, keys).and_then(for_the_box) else {
                 return;
             };

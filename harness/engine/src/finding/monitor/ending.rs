@@ -112,6 +112,11 @@ impl Monitor {
                 self.keep_waiting_for_replicas(waited, limit);
                 return false;
             }
+            Settling::Equal if proof == Proof::Replicas && self.replicas.has_constant_digest() => {
+                self.replicas.equal_after = None;
+                self.end.observations.has_constant_digest = true;
+                self.cannot_check(Unchecked::Replicas);
+            }
             Settling::Equal => self.saw(proof),
             Settling::Failed(finding) => self.report_divergence(finding),
         }

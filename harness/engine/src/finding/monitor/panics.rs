@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::cluster::node::NodeName;
 use crate::cluster::status::ClusterStatus;
-use crate::finding::output::{gist, reason};
+use crate::finding::output::{gist, is_about_connection, reason};
 use crate::finding::record::{Finding, FindingKind, Severity, Symptom, listed};
 use crate::finding::rules::PanicRule;
 use crate::proof::Excuse;
@@ -42,7 +42,7 @@ impl Panics {
         let mut panic = Finding::new(FindingKind::Panic, now, vec![node.clone()], text)
             .because(&gist(lines).unwrap_or_default());
         panic.lines = lines.to_vec();
-        if rule == PanicRule::Warning {
+        if rule == PanicRule::Warning || is_about_connection(lines) {
             panic.severity = Severity::Warning;
         }
         let panic = panic.with_any(excuse);

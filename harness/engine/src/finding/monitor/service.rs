@@ -319,6 +319,7 @@ impl Monitor {
             }
         }
         self.panics.served(node);
+        self.refusals.remove(node);
         if let Some(last) = self.last_event.take() {
             self.patience.measure(now.since(last));
         }
@@ -442,6 +443,7 @@ impl Monitor {
         self.faults.last_change = Some(now);
         self.service.disturb();
         self.advances.disturb();
+        self.refusals.clear();
         self.expect_election();
         self.outage = None;
         self.expect_progress(now);

@@ -99,8 +99,8 @@ fn an_expected_exit_is_followed_by_one_restart() {
 #[test]
 fn the_scenario_decides_what_a_survived_panic_is() {
     for (rules, expected) in [
-        ("", &[Warning][..]),
-        ("panic = 'finding'", &[Violation]),
+        ("", &[Violation][..]),
+        ("panic = 'warning'", &[Warning]),
         ("panic = 'ignore'", &[]),
     ] {
         let mut monitor = cluster(rules, Required::default());
@@ -108,6 +108,87 @@ fn the_scenario_decides_what_a_survived_panic_is() {
             monitor.logged(at(3), &n(1), Stream::Stdout, line);
         }
         assert_eq!(severities(&monitor), expected);
+    }
+}
+
+#[test]
+fn a_panic_about_a_broken_connection_is_only_a_warning() {
+    let rust = "thread 'a' panicked at src/broken_pipe.rs:1:1:";
+    for (lines, expected) in [
+        (
+            &[
+                rust,
+                "called `unwrap()` on Os { code: 32, kind: BrokenPipe }",
+            ][..],
+            Warning,
+        ),
+        (
+            &["http: panic serving 10.0.0.1:80: read: connection reset by peer"],
+            Warning,
+        ),
+        (
+            &["Exception in thread \"a\" java.net.SocketException: closed"],
+            Warning,
+        ),
+        (
+            &[rust, "assertion failed: the pipeline is empty"],
+            Violation,
+        ),
+        (&["AssertionError: filepipe"], Violation),
+    ] {
+        let mut monitor = usual();
+        for line in lines {
+            monitor.logged(at(3), &n(1), Stream::Stderr, line);
+        }
+        assert_eq!(severities(&monitor), [expected], "{lines:?}");
+    }
+}
+
+#[test]
+fn a_busy_machine_does_not_excuse_prompt_refusals_beside_a_node_that_serves() {
+    for (do_others_serve, excuse) in [(true, None), (false, Some(Excuse::Starved))] {
+        let mut monitor = usual();
+        for node in 1..=3 {
+            monitor.served(at(1), &n(node));
+        }
+        monitor.await_recovery(at(10));
+        for second in 11..40 {
+            if do_others_serve {
+                monitor.served(at(second), &n(1));
+            }
+            monitor.refused_promptly(at(second), &n(2));
+        }
+        let starved = BTreeMap::from([(n(2), Scheduling::Starved)]);
+        monitor.scheduled(1_000 * SECOND, &starved);
+        let silence = Silence {
+            nodes: vec![n(2)],
+            unanswering: Vec::new(),
+            recovery: 15 * SECOND,
+            is_interrupted: false,
+            may_be_overload: false,
+        };
+        assert_eq!(monitor.not_recovered(at(1_000), &silence), None);
+        assert_eq!(monitor.findings()[0].excuse, excuse);
+    }
+}
+
+#[test]
+fn digests_that_never_change_compare_nothing() {
+    for (first, is_compared) in [("empty", true), ("same", false)] {
+        let mut monitor = usual();
+        let all = |digest: &str| {
+            let state = ReplicaState::of_digest(digest.to_owned(), None);
+            BTreeMap::from([(n(1), state.clone()), (n(2), state)])
+        };
+        monitor.compare(at(1), all(first));
+        let promises = [1, 2].map(|node| (n(node), Convergence::Eventually));
+        assert!(monitor.settle(at(9), promises.into(), all("same")));
+        let end = monitor.end_record(at(9));
+        assert_eq!(
+            end.seen.contains(&crate::proof::Proof::Replicas),
+            is_compared
+        );
+        assert_eq!(end.observations.has_constant_digest, !is_compared);
     }
 }
 
@@ -124,7 +205,7 @@ fn a_declared_fault_explains_no_panic_long_after_its_heal() {
         for line in ["thread 'a' panicked at a.rs:1:1:", "trap", "serving"] {
             monitor.logged(at(time), &n(1), Stream::Stdout, line);
         }
-        assert_eq!(severities(&monitor), [Warning]);
+        assert_eq!(monitor.findings()[0].is_violation(), expected.is_none());
         assert_eq!(monitor.findings()[0].excuse, expected);
     }
 }
@@ -398,7 +479,7 @@ fn a_panic_after_which_a_node_never_serves_is_a_crash_however_busy_the_machine_i
         "library".repeat(20)
     );
     for (serves_again, kind) in [(false, FindingKind::Crash), (true, FindingKind::Stall)] {
-        let mut monitor = usual();
+        let mut monitor = cluster("panic = 'warning'", Required::default());
         for line in [&place, "range end out of bounds"] {
             monitor.logged(at(2), &n(2), Stream::Stderr, line);
         }

@@ -8,6 +8,16 @@ use crate::cluster::node::NodeName;
 use crate::finding::patience::{Wait, Waiting};
 use crate::units::nanos::Nanos;
 
+/// After so many prompt refusals, a node is not just waiting for a processor.
+const REFUSALS_MIN: u64 = 20;
+
+/// The updates that a node has refused at once, each after another node had served.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Refusals {
+    count: u64,
+    last: Nanos,
+}
+
 /// What only the simulator sees.
 impl Monitor {
     /// Notes where the log on a node's disk ends. A follower may have to fetch a long log before
@@ -44,13 +54,34 @@ impl Monitor {
         self.patience.begin(now)
     }
 
+    /// A node that answers its status has refused an update, and not let it time out.
+    pub(crate) fn refused_promptly(&mut self, now: Nanos, node: &NodeName) {
+        let refusals = self.refusals.entry(node.clone()).or_insert(Refusals {
+            count: 0,
+            last: now,
+        });
+        if self.served_at > refusals.last {
+            refusals.count += 1;
+            refusals.last = now;
+        }
+    }
+
     pub(crate) fn judge_wait(
         &self,
-        wait: Wait,
+        mut wait: Wait,
         nodes: &[NodeName],
         limit: Duration,
         now: Nanos,
     ) -> Waiting {
+        // A busy machine explains silence, but no prompt refusals beside nodes that serve.
+        let refuses = |node| {
+            let refusals = self.refusals.get(node);
+            refusals.is_some_and(|refusals| refusals.count >= REFUSALS_MIN)
+        };
+        if !nodes.is_empty() && nodes.iter().all(refuses) {
+            wait = Wait::by_the_clock(wait.since);
+        }
+
         self.patience
             .judge(wait, self.advances.latest(nodes), limit, now)
     }

@@ -38,7 +38,7 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
         overlay: replace!(findings.two_leaders),
     }
     /// how to treat a panic in the log of a node that keeps running
-    "findings.panic": Word(names::<PanicRule>) = r#""finding""#, default "`warning`" {
+    "findings.panic": Word(names::<PanicRule>) = r#""warning""#, default "`finding`" {
         overlay: replace!(findings.panic),
         ignored_by_lab: |spec, _| {
             !spec.starts_programs() && spec.keys.findings.panic != FindingRules::default().panic
