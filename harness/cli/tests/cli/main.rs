@@ -63,6 +63,7 @@ mod scenarios;
 mod services;
 mod shrink;
 mod simulate;
+mod stored;
 #[cfg(slow_tests)]
 mod systems;
 mod users_files;
