@@ -266,7 +266,7 @@ runs:
         key: ${{ steps.prepare.outputs.memory }}${{ steps.prepare.outputs.build }}
     # upload-artifact drops the modes of loose files, so that no server among them would start again.
     # It also refuses some names, and follows the link `latest`. Hidden files stay out on purpose:
-    # the project that a virtual run carries may have a `.env`.
+    # a node may have copied a `.env` into its data.
     - name: Pack the evidence
       if: >-
         (failure() || cancelled() || steps.prepare.outputs.campaign != '')
@@ -284,8 +284,8 @@ runs:
         hidden=$(find . -name '.?*' -prune ! -name .removable ! -name .contents -print)
         if [[ -n $hidden ]]; then
           echo "$hidden" >"$RUNS.packed/left-out.txt"
-          echo "Hidden files are not uploaded, since they may hold secrets. A replay may need" \
-            "them; left-out.txt in the artifact lists them."
+          echo "Hidden files are not uploaded, since they may hold secrets." \
+            "left-out.txt in the artifact lists them."
         fi
         # The passing runs of a hunt may take gigabytes, and its page links to none of them.
         : >"$RUNS.passed"

@@ -211,7 +211,7 @@
     when: on_failure
     paths:
       - testimony-runs
-    # Hidden files may hold secrets: the project that a virtual run carries may have a `.env`.
+    # Hidden files may hold secrets: a node may have copied a `.env` into its data.
     exclude:
       - testimony-runs/**/.*
       - testimony-runs/**/.*/**/*

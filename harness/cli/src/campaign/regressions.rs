@@ -19,10 +19,10 @@ use crate::campaign::subject::caller::Caller;
 use crate::files::disk;
 use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::DecidedRun;
-use crate::running::planning;
 use crate::running::planning::Overrides;
 #[cfg(feature = "cli")]
 use crate::running::planning::today::TodaysPlan;
+use crate::running::{planning, secrets};
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
@@ -82,8 +82,9 @@ impl Regressions<'_> {
             };
             let described = |error: anyhow::Error| error.context(file.display().to_string());
             self.try_one(file).map_err(|failure| match failure {
-                Failure::Usage { error, .. } => {
-                    Failure::usage_with_hint(described(error), Some(hint))
+                Failure::Usage { error, hint: own } => {
+                    let hint = own.map_or(hint.to_owned(), |own| format!("{own}. Or {hint}"));
+                    Failure::usage_with_hint(described(error), Some(&hint))
                 }
                 Failure::Broken(error) => {
                     Failure::Broken(anyhow!("{:#}\nhint: {hint}", described(error)))
@@ -112,6 +113,7 @@ impl Regressions<'_> {
         let mut required_runs = regression.runs;
         console::progress(&format!("trying {name}: {}", counted(required_runs, "run")));
         let plan = planning::overridden(today.plan, self.overrides)?;
+        secrets::look_up(&plan)?;
         let repetition = self.repetition(&plan, regression.needs);
         let mut summary = repetition.until(Goal::Passes(required_runs))?;
         let missing = summary.missing_occurrence();

@@ -15,7 +15,9 @@ use xxhash_rust::xxh64::Xxh64;
 use crate::files::disk;
 use crate::files::disk::output::{self, Kind};
 use crate::files::disk::scratch::ScratchFolder;
-use crate::files::run_folder::{RunEnd, SUMMARY};
+use crate::files::run_folder::private::{NO_HASH, PrivateCopies, files_of_project, up_to_hidden};
+use crate::files::run_folder::project::CARRIED;
+use crate::files::run_folder::{RunEnd, RunFolder, SUMMARY};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
@@ -42,7 +44,7 @@ pub(crate) const KIND: Kind = Kind {
 #[derive(Default)]
 pub(crate) struct Contents {
     pub(crate) files: Vec<PathBuf>,
-    /// The paths that are not packed: hidden ones may hold secrets, and links may lead to any file.
+    /// The paths that are not packed: private ones, and links, which may lead to any file.
     pub(crate) left_out: Vec<PathBuf>,
 }
 
@@ -67,9 +69,42 @@ impl Contents {
                 }
             }
         }
+        contents.leave_out_private_files(run);
         contents.files.sort();
         contents.left_out.sort();
+        contents.left_out.dedup();
         contents
+    }
+
+    /// Leaves out the private files of the project, and lists those that the folder never had too.
+    fn leave_out_private_files(&mut self, run: &Path) {
+        let Ok(folder) = RunFolder::open(run) else {
+            return;
+        };
+        let Ok(plan) = folder.plan() else {
+            // Nothing tells which of the copies are private, and no replay could use them.
+            let copies = self.files.extract_if(.., |path| path.starts_with(CARRIED));
+            return self.left_out.extend(copies);
+        };
+
+        let private = PrivateCopies::find(&folder, &plan);
+        let mut withheld = Vec::new();
+        for (relative, hash) in plan.virtual_lab().ran.iter().flat_map(files_of_project) {
+            if hash == NO_HASH {
+                withheld.push(Path::new(CARRIED).join(up_to_hidden(relative)));
+            }
+        }
+        self.left_out.extend(self.files.extract_if(.., |path| {
+            let relative = path.strip_prefix(CARRIED);
+            relative.is_ok_and(|relative| withheld.contains(path) || private.contains(relative))
+        }));
+        self.left_out.extend(withheld);
+    }
+
+    /// The packed files of the project, by their paths below its top.
+    pub(crate) fn project_files(&self) -> impl Iterator<Item = &Path> {
+        let files = self.files.iter();
+        files.filter_map(|file| file.strip_prefix(CARRIED).ok())
     }
 }
 
@@ -269,6 +304,8 @@ fn hash(path: &Path) -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
+    use testimony_engine::{Draft, Plan};
+
     use super::*;
 
     #[test]
@@ -282,8 +319,12 @@ mod tests {
             fs::create_dir_all(run.join(name).parent().unwrap()).unwrap();
             fs::write(run.join(name), name).unwrap();
         }
+        let info = testimony_systems::targets().remove(0);
+        let draft = Draft::from_toml("seed = 1").unwrap();
+        let plan = Plan::resolve(draft, &info).unwrap();
+        fs::write(run.join("plan.toml"), plan.to_toml()).unwrap();
         std::os::unix::fs::symlink(".env", run.join("project/link")).unwrap();
-        fs::set_permissions(run.join(sent[2]), fs::Permissions::from_mode(0o4700)).unwrap();
+        fs::set_permissions(run.join(sent[2]), fs::Permissions::from_mode(0o4744)).unwrap();
         let contents = Contents::list(&run);
         let mut bytes = Vec::new();
         let left_out = ["project/.env", "project/link"].map(PathBuf::from);
@@ -295,7 +336,7 @@ mod tests {
         assert!(kept.iter().all(|name| !run.join(name).exists()));
         assert_eq!(fs::read_to_string(run.join(sent[0])).unwrap(), sent[0]);
         let mode = run.join(sent[2]).metadata().unwrap().permissions().mode();
-        assert_eq!(mode & 0o7777, 0o700);
+        assert_eq!(mode & 0o7700, 0o700);
     }
 
     #[test]

@@ -2,6 +2,8 @@
 
 pub(crate) mod model;
 #[cfg(feature = "cli")]
+pub(crate) mod private;
+#[cfg(feature = "cli")]
 pub(crate) mod project;
 
 use std::ffi::OsString;

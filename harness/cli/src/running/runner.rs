@@ -213,9 +213,11 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
 /// Prints the thread order of a sandboxed run, and the environment variables that it inherits.
 fn print_sandbox_settings(plan: &RunSpec) {
     let virtual_lab = plan.virtual_lab();
+    let secrets = &virtual_lab.inherit & &plan.secret_names();
     let inherited: Vec<&str> = virtual_lab
         .environment
         .keys()
+        .chain(&secrets)
         .filter(|name| std::env::var_os(name).is_some())
         .map(String::as_str)
         .collect();

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use testimony_box::{Account, Ending, Order, Sampling, paths};
-use testimony_engine::plan::virtual_lab::{CodeAddress, Fingerprint};
+use testimony_engine::plan::virtual_lab::{CodeAddress, Fingerprint, SEARCH_PATHS};
 use testimony_engine::proof::BreakOff;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeName, RunSpec};
@@ -28,14 +28,13 @@ use testimony_report::RunOutcome;
 
 use crate::files::disk;
 use crate::files::disk::scratch::ScratchFolder;
-use crate::files::run_folder::project::CARRIED;
 use crate::files::run_folder::{RunEnd, RunFolder};
 use crate::judge::decided_run::DecidedRun;
 use crate::running::secrets;
 use crate::shell::failure::Failure;
 use crate::shell::failure::stored::{self, StoredFailure};
 use crate::shell::{console, program};
-use surroundings::{SEARCH_PATHS, Surroundings};
+use surroundings::Surroundings;
 use watcher::Watcher;
 
 /// The hidden subcommands that start the box's supervisor, and the harness inside the box.
@@ -77,7 +76,9 @@ impl VirtualRun {
         let fingerprint = stored
             .as_ref()
             .and_then(|plan| plan.virtual_lab().ran.clone());
-        let (surroundings, settled) = Surroundings::find(plan, earlier, fingerprint.as_ref())?;
+        let secrets = secrets::look_up(plan)?;
+        let (surroundings, settled) =
+            Surroundings::find(plan, &secrets, earlier, fingerprint.as_ref())?;
         // Compare with the earlier run only if the command-line options have not changed its plan.
         let is_same_plan =
             |stored: RunSpec| stored.without_secrets() == plan.clone().without_secrets();
@@ -95,7 +96,7 @@ impl VirtualRun {
             sample: plan.virtual_lab().sample,
             sample_time: plan.virtual_lab().sample_time,
             surroundings,
-            secrets: secrets::look_up(plan)?,
+            secrets,
             interrupted: Cell::new(false),
         })
     }
@@ -163,7 +164,7 @@ impl VirtualRun {
     /// run of the same plan.
     fn save_execution(&self, folder: &RunFolder, account: &Account) -> Fingerprint {
         console::warn_on_error(holds::record(account, folder));
-        let fingerprint = dependencies::fingerprint(account, &self.surroundings, &self.secrets);
+        let fingerprint = dependencies::fingerprint(account, &self.surroundings);
         if let Some(recorded) = &self.recorded {
             dependencies::tell_comparison(recorded, &fingerprint);
         }
@@ -217,16 +218,10 @@ impl VirtualRun {
     /// If this run uses an earlier run's copies of the project, copies them into its own folder,
     /// where the judge looks for the model program.
     fn pass_on_carried_model(&self, folder: &RunFolder) -> Result<(), Failure> {
-        let Some(project) = &self.surroundings.project else {
-            return Ok(());
-        };
         if !self.surroundings.is_carried || self.plan.model_program().is_none() {
             return Ok(());
         }
-        let copy = folder.file(CARRIED);
-        model_files::copy_folder(&project.source, &copy)
-            .with_context(|| format!("{} cannot be written", copy.display()))
-            .map_err(Failure::Broken)
+        self.surroundings.carry_all(folder)
     }
 
     /// Copies the files of the project that a replay needs into the run's folder: those that the
@@ -244,8 +239,7 @@ impl VirtualRun {
             }
             match model_files::try_model(supervisor()?, command, &self.order(folder)?) {
                 Ok(account) => {
-                    let read =
-                        dependencies::fingerprint(&account, &self.surroundings, &self.secrets);
+                    let read = dependencies::fingerprint(&account, &self.surroundings);
                     needed.files.extend(read.files);
                 }
                 Err(error) => console::warn(&format!(
@@ -362,7 +356,9 @@ impl VirtualRun {
             .extend(self.plan.virtual_lab().environment.clone());
         // Secrets may go into these settings, because they reach the box through a pipe and not a
         // file.
-        settings.environment.extend(self.secrets.values().clone());
+        settings
+            .environment
+            .extend(self.surroundings.secret_values.clone());
     }
 
     /// Sets which folders the sandbox keeps in memory, and which of this machine's it shows.

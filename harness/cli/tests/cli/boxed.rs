@@ -225,7 +225,8 @@ fn a_bundled_target_inherits_the_variables_that_its_scenario_names() {
         .env("SHADE", "blue")
         .output();
     Answer::of(output.unwrap()).exits_with(0);
-    assert!(text_of(folder.path(), "runs/latest/plan.toml").contains("SHADE = \"blue\""));
+    let plan = text_of(folder.path(), "runs/latest/plan.toml");
+    assert!(plan.contains("from_environment = [\"SHADE\"]") && !plan.contains("blue"));
 }
 
 #[test]
@@ -247,7 +248,7 @@ mod slow {
     use prerequisites::skip_without;
 
     use super::*;
-    use crate::program::{command, testimony};
+    use crate::program::testimony;
 
     #[test]
     fn a_power_loss_takes_unsynced_writes_only_and_does_so_again_in_a_second_run() {
@@ -330,16 +331,14 @@ mod slow {
     }
 
     fn search_for_the_race(project: &Path) -> Answer {
-        let mut search = command(project);
-        search.args([
-            "run",
-            "--seed",
-            "1",
-            "--interleavings",
-            "0..50",
-            "--verbose",
-        ]);
-        Answer::of(search.env("MISTAKE", "1").output().expect("it starts"))
+        let planted = "virtual.environment.MISTAKE = '1'";
+        change(
+            project,
+            "scenario.toml",
+            "virtual.inherit = [\"MISTAKE\"]",
+            planted,
+        );
+        typed(project, "run --seed 1 --interleavings 0..50 --verbose")
     }
 
     #[test]

@@ -11,6 +11,7 @@ mod keys;
 #[cfg(all(target_os = "linux", slow_tests))]
 mod orphans;
 mod padding;
+pub(crate) mod privacy;
 mod quirks;
 mod quoting;
 mod slowness;

@@ -9,6 +9,7 @@ use github::Github;
 use gitlab::Gitlab;
 use workplace::{Ended, yaml};
 
+use crate::own::privacy::{ENVIRONMENT, assert_no_secret_in, lay_project};
 use crate::program::text_of;
 
 /// The inputs of the action or the template: the scenario, the arguments, the seeds.
@@ -266,6 +267,34 @@ fn the_evidence_has_a_pack_of_each_red_run_and_of_no_other() {
     let list = r#"cd "$PLACE"/temp/*.packed && grep -H . 2*.tar.gz"#;
     let listed = github.place.shell(&["bash", "-e"], list, &[]);
     assert_eq!(listed.said, "2-red.tar.gz:2-red\n");
+}
+
+#[test]
+fn neither_pipeline_uploads_a_private_file_or_a_value_of_its_environment() {
+    let mut github = Github::new();
+    let mut gitlab = Gitlab::new();
+    let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
+    let exported = ENVIRONMENT.map(|(name, value)| format!("export {name}='{value}'\n"));
+    let script = format!("#!/bin/sh\n{}exec {real} \"$@\"\n", exported.concat());
+    for place in [&github.place, &gitlab.place] {
+        if lay_project(&place.path("repository")).is_none() {
+            return;
+        }
+        place.install("testimony", &script);
+    }
+
+    let inputs = ["scenario.toml", "", "1"];
+    github.job(0, 1).uses(inputs).exits_with(1);
+    gitlab.job(inputs, 1).exits_with(1);
+    for (place, artifact) in [
+        (&github.place, "temp/testimony-runs.packed"),
+        (&gitlab.place, "repository/testimony-runs"),
+    ] {
+        let list = format!("tar -tzf \"$PLACE\"/{artifact}/2*.tar.gz");
+        place.shell(&["sh"], &list, &[]).says("project/server.py");
+        assert_no_secret_in(&place.path(artifact));
+    }
+    assert_no_secret_in(&github.place.path("temp/summary"));
 }
 
 #[test]

@@ -134,6 +134,8 @@ pub(super) struct Ended {
     /// The exit code or signal. `None` in a simulation, which has no processes.
     pub(super) exit: Option<Exit>,
     pub(super) lines: Vec<String>,
+    /// Whether one of the lines was a panic before it was redacted.
+    pub(super) has_logged_panic: bool,
     /// The reason why the exit is not a violation, if there is one.
     pub(super) excuse: Option<Excuse>,
     pub(super) occasion: Option<Occasion>,
@@ -253,7 +255,7 @@ impl Ended {
     /// The exit code, unless a signal or a panic has ended the node.
     fn deliberate_code(&self) -> Option<i32> {
         let code = self.exit?.code?;
-        let has_panicked = self.lines.iter().any(|line| is_panic(line));
+        let has_panicked = self.has_logged_panic || self.lines.iter().any(|line| is_panic(line));
         (code < SIGNAL_BASE && !has_panicked).then_some(code)
     }
 
@@ -340,6 +342,7 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
             node: node.clone(),
             exit: Some(exit),
             lines: lines.map(printable).collect(),
+            has_logged_panic: false,
             excuse: None,
             occasion: None,
         }

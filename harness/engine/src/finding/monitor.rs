@@ -205,12 +205,26 @@ impl Monitor {
     /// Checks a line of a node's log for the scenario's patterns, for texts that can explain an
     /// exit, and for panics.
     pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
-        self.report_forbidden_line(now, node, line);
-        self.note_exit_texts(now, node, line);
+        self.logged_redacted(now, node, stream, line, line);
+    }
+
+    /// The same for a `line` from which secrets were removed. Searches see the `original`, so that
+    /// no value of a variable can hide a finding, and findings quote only the `line`.
+    #[doc(hidden)]
+    pub fn logged_redacted(
+        &mut self,
+        now: Nanos,
+        node: &NodeName,
+        stream: Stream,
+        line: &str,
+        original: &str,
+    ) {
+        self.report_forbidden_line(now, node, line, original);
+        self.note_exit_texts(now, node, original);
 
         // The node's recent log returns the lines of a panic, if this line belongs to one.
         let tail = self.tails.entry(node.clone()).or_default();
-        let Some(panic_lines) = tail.push(now, stream, line) else {
+        let Some(panic_lines) = tail.push(now, stream, line, original) else {
             return;
         };
         if is_unfinished(panic_lines) || self.rules.panic == PanicRule::Ignore {
@@ -233,8 +247,13 @@ impl Monitor {
     }
 
     /// Reports a finding if the line matches one of the scenario's forbidden patterns.
-    fn report_forbidden_line(&mut self, now: Nanos, node: &NodeName, line: &str) {
-        if let Some(pattern) = self.rules.log.iter().find(|pattern| pattern.is_in(line)) {
+    fn report_forbidden_line(&mut self, now: Nanos, node: &NodeName, line: &str, original: &str) {
+        if let Some(pattern) = self
+            .rules
+            .log
+            .iter()
+            .find(|pattern| pattern.is_in(original))
+        {
             let text = format!("{node} logged a line that matches `{pattern}`.");
             let mut finding = Finding::new(FindingKind::Log, now, vec![node.clone()], text);
             finding.lines.push(shortened(line, LINE_MAX));

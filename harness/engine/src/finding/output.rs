@@ -67,8 +67,16 @@ struct LoggedPanic {
 }
 
 impl Tail {
-    /// Adds a line. Returns the lines of a panic if this line belongs to one.
-    pub(super) fn push(&mut self, now: Nanos, stream: Stream, line: &str) -> Option<&[String]> {
+    /// Adds a line, which was the `original` before it was redacted. Returns the lines of a panic
+    /// if this line belongs to one.
+    pub(super) fn push(
+        &mut self,
+        now: Nanos,
+        stream: Stream,
+        line: &str,
+        original: &str,
+    ) -> Option<&[String]> {
+        let original = shortened(original.trim_end(), LINE_MAX);
         let line = shortened(line.trim_end(), LINE_MAX);
         if line.is_empty() {
             return None;
@@ -80,7 +88,7 @@ impl Tail {
             .panic
             .as_ref()
             .is_some_and(|panic| panic.stream == stream && is_unfinished(&panic.lines));
-        self.has_served_since = is_request_line(&line) && !is_message && !is_panic(&line);
+        self.has_served_since = is_request_line(&original) && !is_message && !is_panic(&original);
         if self.has_served_since {
             return None;
         }
@@ -102,7 +110,7 @@ impl Tail {
 
         match &mut self.panic {
             Some(panic) if is_message => panic.lines.push(line),
-            _ if is_panic(&line) => {
+            _ if is_panic(&original) => {
                 self.panic = Some(LoggedPanic {
                     time: now,
                     stream,
@@ -112,6 +120,12 @@ impl Tail {
             _ => return None,
         }
         self.panic.as_ref().map(|panic| &panic.lines[..])
+    }
+
+    /// Whether the latest panic begins with one of these lines.
+    pub(super) fn has_panic_among(&self, lines: &[String]) -> bool {
+        let panic = self.panic.as_ref();
+        panic.is_some_and(|panic| lines.contains(&panic.lines[0]))
     }
 
     pub(super) fn note_exit_text(&mut self, now: Nanos, text: &str) {
@@ -312,7 +326,7 @@ mod tests {
     fn last_lines(stderr: &str) -> Vec<String> {
         let mut tail = Tail::default();
         for line in stderr.lines() {
-            tail.push(Nanos::ZERO, Stream::Stderr, line);
+            tail.push(Nanos::ZERO, Stream::Stderr, line, line);
         }
         tail.last_lines(Nanos::ZERO)
     }
@@ -429,9 +443,9 @@ mod tests {
         ));
 
         let mut tail = Tail::default();
-        tail.push(Nanos(1), Stream::Stderr, "listening");
+        tail.push(Nanos(1), Stream::Stderr, "listening", "listening");
         assert_eq!(tail.last_lines(Nanos(5)), ["listening"]);
-        tail.push(Nanos(9), Stream::Stdout, "GET /kv/a 200");
+        tail.push(Nanos(9), Stream::Stdout, "GET /kv/a 200", "GET /kv/a 200");
         assert!(tail.last_lines(Nanos(5)).is_empty());
     }
 

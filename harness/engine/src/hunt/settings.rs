@@ -19,6 +19,7 @@ use crate::fault::FaultKind;
 use crate::labs::NodeSource;
 use crate::plan::draft::Draft;
 use crate::plan::{DrawRoom, RunSpec, Scenario, draw_keys, drawn_values};
+use crate::scenario::secrets::placeholder;
 
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
@@ -97,15 +98,13 @@ impl Hunt {
     }
 
     /// Everything that a hunt might vary in the system and its lab, with its value in this plan.
-    /// Secrets are left out.
+    /// Declared secrets are left out, and `${NAME}` stands for a value from the environment.
     pub fn settings_in(&self, plan: &RunSpec) -> BTreeMap<String, String> {
         let mut all = plan.listed_settings();
-        let secrets = plan.secret_names();
-        all.extend(
-            plan.variables()
-                .into_iter()
-                .filter(|(name, _)| !secrets.contains(name)),
-        );
+        all.extend(plan.variables());
+        for name in plan.names_from_environment() {
+            all.insert(name.clone(), placeholder(&name));
+        }
         for name in self.keys.settings.keys() {
             all.entry(name.clone()).or_default();
         }

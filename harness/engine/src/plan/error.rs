@@ -185,7 +185,8 @@ pub enum PlanError {
     },
     /// Secrets have no value.
     #[error(
-        "this run needs the environment {} {}: a plan keeps only the names of its secrets",
+        "this run needs the environment {} {}: a plan has only the name of a secret, or of a value \
+         from the environment",
         if names.len() == 1 { "variable" } else { "variables" },
         names.join(", ")
     )]

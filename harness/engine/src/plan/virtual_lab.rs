@@ -15,6 +15,24 @@ use crate::units::span;
 pub use behaviours::{Behaviours, Revision};
 pub use difference::Difference;
 
+/// The environment variables by which programs find their libraries and runtimes. A plan records
+/// their values, although they come from the environment.
+#[doc(hidden)]
+pub const SEARCH_PATHS: [&str; 12] = [
+    "CLASSPATH",
+    "GEM_HOME",
+    "GEM_PATH",
+    "JAVA_HOME",
+    "LD_LIBRARY_PATH",
+    "NODE_PATH",
+    "PATH",
+    "PYENV_VERSION",
+    "PYTHONHOME",
+    "PYTHONPATH",
+    "PYTHONUSERBASE",
+    "VIRTUAL_ENV",
+];
+
 /// The table `[virtual]`: the settings of the deterministic lab, which a replay needs besides the
 /// seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::Path;
 
-use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::scenario::secrets::{Redaction, Secrets};
 
 const PIECE: usize = 1 << 18;
 /// The depth down to which the lab chooses the names: `nodes/NAME/data`. Only deeper names can
@@ -81,18 +81,17 @@ fn redact_file(path: &Path, secrets: &Secrets) -> io::Result<()> {
 /// Copies a file without its secrets, and returns whether it had any.
 fn copy(path: &Path, out: &mut impl Write, secrets: &Secrets) -> io::Result<bool> {
     let mut file = File::open(path)?;
-    let mut differs = false;
-    let mut waiting = Vec::new();
+    let mut redaction = Redaction::default();
+    let mut piece = Vec::new();
     let mut redacted = Vec::new();
     loop {
-        let is_last = (&mut file).take(PIECE as u64).read_to_end(&mut waiting)? == 0;
-        let taken = secrets.redact_stream(&waiting, is_last, &mut redacted);
-        differs |= redacted != waiting[..taken];
+        let is_last = (&mut file).take(PIECE as u64).read_to_end(&mut piece)? == 0;
+        redaction.feed(secrets, &piece, is_last, &mut redacted);
         out.write_all(&redacted)?;
-        waiting.drain(..taken);
+        piece.clear();
         redacted.clear();
         if is_last {
-            return Ok(differs);
+            return Ok(redaction.has_replaced());
         }
     }
 }

@@ -7,11 +7,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use testimony_engine::finding::Stream;
-use testimony_engine::trigger::NodeEvent;
-use testimony_engine::{NodeName, OutputSizes};
+use testimony_engine::trigger::{EventPattern, NodeEvent};
+use testimony_engine::{NodeName, OutputSizes, RunSpec};
 
 use crate::lab::events::EventSink;
-use crate::os::process::catch_up;
+use crate::os::process::{catch_up, secrets_of};
 use crate::recording::folder::Folder;
 
 /// The most that is read of a file at a time. Of a node that writes faster, lines are skipped.
@@ -66,11 +66,23 @@ impl LogFollower {
         Some(&self.files.iter().find(|file| file.has_skipped)?.node)
     }
 
-    /// Reports each line to the triggers, until the future is dropped.
-    pub(super) async fn report_to(mut self, sink: EventSink) {
+    /// Reports each line to the triggers of `plan`, until the future is dropped.
+    pub(super) async fn report_to(mut self, sink: EventSink, plan: RunSpec) {
+        let secrets = secrets_of(&plan).unwrap_or_default();
         loop {
             self.read(None, |node, _, line| {
-                sink.report(node.as_str(), NodeEvent::Log(line.to_owned()));
+                // Triggers record lines, so of the original they get only the texts they await.
+                let original = secrets.restore(line);
+                let mut reported = line.to_owned();
+                for trigger in &plan.keys().triggers {
+                    if let EventPattern::Log(text) = &trigger.on
+                        && original.contains(text)
+                        && !reported.contains(text)
+                    {
+                        reported = format!("{reported} {text}");
+                    }
+                }
+                sink.report(node.as_str(), NodeEvent::Log(reported));
             });
             tokio::time::sleep(TRIGGER_INTERVAL).await;
         }

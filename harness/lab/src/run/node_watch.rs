@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use testimony_engine::finding::{Convergence, Finding, FindingKind, Monitor, Shortage};
 use testimony_engine::proof::{Proof, Unchecked};
+use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{Conductor, Nanos, NodeName, Phase, RunSpec};
 use tokio::task::JoinSet;
 
@@ -22,6 +23,7 @@ use crate::lab::Lab;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
 use crate::lab::sightings::Sighting;
+use crate::os::process::secrets_of;
 use crate::recording::folder::Folder;
 use machine::MachineWatch;
 use members::RejoinRequests;
@@ -32,6 +34,7 @@ use services::ServiceWatch;
 pub(super) struct NodeWatch {
     lab: Arc<dyn Lab>,
     logs: LogFollower,
+    secrets: Secrets,
     pub(super) assertions: AssertionWatch,
     /// The nodes that have to agree on fields of their status.
     nodes_that_must_agree: Vec<NodeName>,
@@ -75,6 +78,7 @@ impl NodeWatch {
 
             // What to watch.
             logs: follow_logs(plan, folder, nodes),
+            secrets: secrets_of(plan).unwrap_or_default(),
             nodes_that_must_agree: nodes_that_must_agree(plan, nodes),
             nodes_with_log_patterns: nodes_with_log_patterns(plan, nodes),
             promised_convergence: promised_convergence(lab.as_ref(), nodes),
@@ -323,7 +327,7 @@ impl NodeWatch {
         // follows it.
         self.assertions.read(now, monitor);
         self.logs.read(ended, |node, stream, line| {
-            monitor.logged(now, node, stream, line);
+            monitor.logged_redacted(now, node, stream, line, &self.secrets.restore(line));
         });
         if let Some(node) = self.logs.flooding()
             && !monitor.rules().log.is_empty()

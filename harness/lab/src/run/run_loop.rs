@@ -169,7 +169,7 @@ impl RunLoop {
         let event_sink = EventSink::new(&node_names, signal_sender.clone());
         let event_sink = conductor.wants_events().then_some(event_sink);
         let logs = LogFollower::new(&folder, &node_names);
-        let log_reporter = report_events(&*lab, logs, event_sink.as_ref());
+        let log_reporter = report_events(&*lab, logs, event_sink.as_ref(), plan);
 
         Ok(RunLoop {
             ticks: polling_timer(),
@@ -628,11 +628,16 @@ fn record_ending(folder: &Folder, ending: &EndRecord) -> Result<(), LabError> {
 }
 
 /// Has the lab and the logs report the nodes' events, if triggers wait for any.
-fn report_events(lab: &dyn Lab, logs: LogFollower, sink: Option<&EventSink>) -> JoinSet<()> {
+fn report_events(
+    lab: &dyn Lab,
+    logs: LogFollower,
+    sink: Option<&EventSink>,
+    plan: &RunSpec,
+) -> JoinSet<()> {
     let mut reporter = JoinSet::new();
     if let Some(sink) = sink {
         lab.report_events(sink);
-        reporter.spawn(logs.report_to(sink.clone()));
+        reporter.spawn(logs.report_to(sink.clone(), plan.clone()));
     }
     reporter
 }

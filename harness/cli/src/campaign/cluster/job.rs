@@ -1,6 +1,6 @@
 //! Describes a campaign's job independently of the scheduler.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -41,8 +41,11 @@ pub(crate) struct Job {
     /// The value of [`REGRESSIONS_TEXT`], where the shards do not see the submitter's folder.
     #[serde(default)]
     pub(crate) regressions: Option<String>,
-    /// The scenario's variables that the submitter's environment has set.
+    /// The scenario's variables that the submitter's environment has set, and that are no secrets.
     pub(crate) variables: BTreeMap<String, String>,
+    /// The other variables that it has set. A shard needs them in its own environment.
+    #[serde(default)]
+    pub(crate) needs: BTreeSet<String>,
     pub(crate) kubernetes: KubernetesOptions,
     pub(crate) slurm: SlurmOptions,
 }
@@ -82,6 +85,7 @@ impl Job {
                 .iter()
                 .map(|(name, _)| format!("--scenario={name}")),
         );
+        words.extend(self.needs.iter().map(|name| format!("--needs={name}")));
         words.push("--".to_owned());
         words.extend(self.words.iter().cloned());
         words

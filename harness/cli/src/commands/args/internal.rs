@@ -88,6 +88,9 @@ pub(crate) struct ShardArguments {
     /// The word of the command that names its scenario, whose text is in the environment.
     #[arg(long)]
     pub(crate) scenario: Option<String>,
+    /// A variable that the submitter's environment has set, and whose value the job lacks.
+    #[arg(long)]
+    pub(crate) needs: Vec<String>,
     /// The command.
     #[arg(last = true, required = true)]
     pub(crate) words: Vec<String>,

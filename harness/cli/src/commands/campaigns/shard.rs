@@ -71,11 +71,16 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
     interrupts::listen(OnSecondInterrupt::Count);
     let scratch = ScratchFolder::new()?;
     let output = scratch.path().join("output");
-    let child = start(arguments, scratch.path(), File::create(&output)?)?;
+    let sink = File::create(&output)?;
 
     // Copy everything to our log, because that is where the campaign reads it.
     let mut relay = Relay::new(arguments, scratch.path(), File::open(output)?);
-    let child_exit_code = relay.follow(&child)?;
+    let child_exit_code = if let Err(failure) = require_variables(&arguments.needs) {
+        StoredFailure::of(&failure).write(&scratch.path().join(stored::FILE))?;
+        Some(Failure::USAGE_CODE.into())
+    } else {
+        relay.follow(&start(arguments, scratch.path(), sink)?)?
+    };
     relay.relay_failure()?;
     let end = relay.end(child_exit_code);
     relay.send(&Frame::End(end.clone()).to_line())?;
@@ -88,6 +93,20 @@ pub(crate) fn run(arguments: &ShardArguments) -> Result<u8, Failure> {
         }
     }
     Ok(end.code)
+}
+
+/// Fails if a variable is not set that the submitter had set. The scenario's default would make
+/// this shard test something else.
+fn require_variables(names: &[String]) -> Result<(), Failure> {
+    let mut missing = names.to_vec();
+    missing.retain(|name| std::env::var_os(name).is_none_or(|value| value.is_empty()));
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let missing = missing.join(", ");
+    let why = anyhow!("the shard lacks {missing}, which the campaign took from its environment");
+    let hint = "name a Secret with --secret, or give a value that is no secret with --set";
+    Err(Failure::usage_with_hint(why, Some(hint)))
 }
 
 /// Whether this process runs on Kubernetes, and has been told to end.

@@ -1,5 +1,6 @@
 //! `testimony keep`: writes the plan of a finding where `run` and `hunt` try it first.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write;
 
@@ -36,6 +37,8 @@ struct KeepJson {
     runs: u64,
     /// The finding's rate, with 0 runs if `confirm` has not measured it.
     rate: Rate,
+    /// The environment variables that the regression needs. Its file has only their names.
+    needs: BTreeSet<String>,
 }
 
 /// Runs `testimony keep`: stores a failed run's plan as a regression, with the number of runs that
@@ -73,8 +76,13 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
         NextStep::on("confirm", red_run.folder.path())
     };
     let path = path.display().to_string();
-    let text = describe_regression(&path, runs, rate);
-    let fields = KeepJson { path, runs, rate };
+    let text = describe_regression(&path, runs, rate) + &describe_variables(plan);
+    let fields = KeepJson {
+        path,
+        runs,
+        rate,
+        needs: plan.secret_names(),
+    };
     let answer = Answer::new(RunOutcome::Pass, fields, Some(next)).about(red_run.what);
     Ok(terminal::conclude(arguments.format, &text, &answer))
 }
@@ -102,6 +110,26 @@ fn describe_regression(path: &str, runs: u64, rate: Rate) -> String {
          {rate_in_words}\n",
         counted(runs, "run"),
     )
+}
+
+/// Says which variables the file records, and which it needs from the environment.
+fn describe_variables(plan: &RunSpec) -> String {
+    let mut text = String::new();
+    let recorded = Vec::from_iter(plan.variables().into_keys()).join(", ");
+    if !recorded.is_empty() {
+        text += &format!("  it records the values of {recorded}, also if --set gave them\n");
+    }
+    let needed = Vec::from_iter(plan.secret_names()).join(", ");
+    if !needed.is_empty() {
+        text += &format!(
+            "  it has only the names of {needed}: export the same values, or both exit with 2\n"
+        );
+    }
+    if plan.secret_names() != plan.declared_secrets() {
+        text += "  --set NAME=VALUE records a value that is no secret: replay with it, and keep \
+                 that run\n";
+    }
+    text
 }
 
 /// The run with the smallest plan of this finding. A plan with a measured rate stays as it is,

@@ -25,7 +25,9 @@ struct PackJson {
     files: usize,
     /// The size of the pack.
     bytes: u64,
-    /// The files that were left out, since they may hold a secret.
+    /// The files of your project that it holds.
+    project_files: Vec<String>,
+    /// The files that were left out, since they are private or links.
     left_out: Vec<String>,
 }
 
@@ -45,6 +47,10 @@ pub(crate) fn run(arguments: &PackArguments) -> Result<RunOutcome, Failure> {
         path: path.display().to_string(),
         files: contents.files.len(),
         bytes,
+        project_files: contents
+            .project_files()
+            .map(|file| file.display().to_string())
+            .collect(),
         left_out: contents
             .left_out
             .iter()
@@ -77,19 +83,11 @@ fn describe_archive(path: &Path, contents: &Contents, bytes: u64) -> String {
     let files = counted(contents.files.len() as u64, "file");
     let size = DecimalBytes(bytes);
     let mut text = format!("PACKED  {}: {files}, {size}\n", path.display());
-    for file in &contents.left_out {
-        text += &format!(
-            "  left out, since it may hold a secret: {}\n",
-            file.display()
-        );
+    for file in contents.project_files() {
+        text += &format!("  from your project: {}\n", file.display());
     }
-    if contents
-        .files
-        .iter()
-        .any(|file| file.starts_with("project"))
-    {
-        text +=
-            "  it holds the files of your project that the run has read; `tar -tf` lists them\n";
+    for file in &contents.left_out {
+        text += &format!("  left out, since it may be private: {}\n", file.display());
     }
     text
 }

@@ -7,10 +7,10 @@ use std::path::Path;
 
 use testimony_box::{Account, paths};
 use testimony_engine::plan::virtual_lab::Fingerprint;
-use testimony_engine::scenario::secrets::Secrets;
 use xxhash_rust::xxh64::Xxh64;
 
-use super::surroundings::{HOLDS_SECRET, Surroundings};
+use super::surroundings::Surroundings;
+use crate::files::run_folder::private::NO_HASH;
 use crate::shell::console;
 
 /// The CPU features by which C libraries and runtimes choose their code, as `/proc/cpuinfo` names
@@ -22,11 +22,7 @@ const NAMED_MAX: usize = 6;
 
 /// Records a run's digest and what the run depended on (versions, processor features and files), so
 /// that a replay can say why it differs.
-pub(super) fn fingerprint(
-    account: &Account,
-    surroundings: &Surroundings,
-    secrets: &Secrets,
-) -> Fingerprint {
+pub(super) fn fingerprint(account: &Account, surroundings: &Surroundings) -> Fingerprint {
     let mut fingerprint = Fingerprint::default();
     fingerprint.digest = hex(account.digest);
     fingerprint.unknown_calls.clone_from(&account.unknown_calls);
@@ -39,7 +35,7 @@ pub(super) fn fingerprint(
     fingerprint.files = account
         .files
         .iter()
-        .filter_map(|path| name_and_hash(path, surroundings, secrets))
+        .filter_map(|path| name_and_hash(path, surroundings))
         .collect();
     fingerprint
 }
@@ -64,23 +60,14 @@ fn kernel_version() -> String {
 }
 
 /// A fingerprint's entry for a file that the run has read. `None` if it cannot be read now.
-fn name_and_hash(
-    path: &Path,
-    surroundings: &Surroundings,
-    secrets: &Secrets,
-) -> Option<(String, String)> {
-    let name = path.display().to_string();
-    let file = surroundings.locate(path)?;
-    let is_secret = path.starts_with(paths::PROJECT)
-        && (secrets.occur_in(&name) || testimony_lab::holds_secret(&file, secrets).ok()?);
-
-    // The hash of a small file would let a reader test guesses of the secret.
-    let hash = if is_secret {
-        HOLDS_SECRET.to_owned()
-    } else {
-        hash(&file)?
+fn name_and_hash(path: &Path, surroundings: &Surroundings) -> Option<(String, String)> {
+    let file = surroundings.locate(path).filter(|file| file.is_file())?;
+    let hash = match path.strip_prefix(paths::PROJECT) {
+        Ok(relative) if surroundings.privacy(relative).is_some() => NO_HASH.to_owned(),
+        _ => hash(&file)?,
     };
-    Some((secrets.redact(&name).into_owned(), hash))
+    let name = path.display().to_string();
+    Some((surroundings.revealing.redact(&name).into_owned(), hash))
 }
 
 pub(super) fn hex(hash: u64) -> String {
@@ -157,6 +144,7 @@ fn differences(then: &Fingerprint, now: &Fingerprint) -> Vec<String> {
         .intersection(&is_read)
         .copied()
         .filter(|path| then.files[*path] != now.files[*path])
+        .filter(|path| then.files[*path] != NO_HASH && now.files[*path] != NO_HASH)
         .collect();
     lines.extend(list_names("changed", changed));
     lines.extend(list_names("read then and not now", &was_read - &is_read));

@@ -1,10 +1,9 @@
 //! Finds the files that a model program needs. It runs outside the box, so the run's own list of
 //! files lacks them.
 
-use std::path::Path;
+use std::io;
 use std::process::Command;
 use std::time::Duration;
-use std::{fs, io};
 
 use testimony_box::{Account, Caller, Order};
 
@@ -40,20 +39,4 @@ pub(super) fn try_model(supervisor: Command, command: &str, run: &Order) -> io::
         &order,
         &mut InterruptOnTimeout(Stopwatch::start()),
     )
-}
-
-/// Copies a folder with all that it holds, but follows no link.
-pub(super) fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
-    fs::create_dir_all(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let kind = entry.file_type()?;
-        let copy = to.join(entry.file_name());
-        if kind.is_dir() {
-            copy_folder(&entry.path(), &copy)?;
-        } else if kind.is_file() {
-            fs::copy(entry.path(), copy)?;
-        }
-    }
-    Ok(())
 }

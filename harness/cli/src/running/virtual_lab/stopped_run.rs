@@ -137,7 +137,7 @@ impl VirtualRun {
     }
 
     fn compare_with_recorded(&self, account: &Account) {
-        let replayed = dependencies::fingerprint(account, &self.surroundings, &self.secrets);
+        let replayed = dependencies::fingerprint(account, &self.surroundings);
         match &self.recorded {
             Some(recorded) => dependencies::tell_comparison(recorded, &replayed),
             None => console::warn(

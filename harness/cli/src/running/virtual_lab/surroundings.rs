@@ -3,39 +3,25 @@
 //! The first run records the working directory and the environment in the plan, as paths inside the
 //! box. Later runs follow the plan, whatever directory or shell they are started from.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 use anyhow::Context;
 use testimony_box::{Project, paths};
 use testimony_engine::RunSpec;
-use testimony_engine::plan::virtual_lab::{Fingerprint, Virtual};
+use testimony_engine::plan::virtual_lab::{Fingerprint, SEARCH_PATHS, Virtual};
+use testimony_engine::scenario::secrets::Secrets;
 
 use crate::files::run_folder::RunFolder;
+use crate::files::run_folder::private::{
+    NO_HASH, Privacy, PrivateFiles, files_of_project, up_to_hidden,
+};
 use crate::files::run_folder::project::{CARRIED, project_at, stand_in, within};
+use crate::running::secrets;
 use crate::shell::failure::Failure;
 use crate::shell::{console, program};
 
-/// The environment variables by which programs find their libraries and runtimes. None of these
-/// holds a secret.
-pub(super) const SEARCH_PATHS: [&str; 12] = [
-    "CLASSPATH",
-    "GEM_HOME",
-    "GEM_PATH",
-    "JAVA_HOME",
-    "LD_LIBRARY_PATH",
-    "NODE_PATH",
-    "PATH",
-    "PYENV_VERSION",
-    "PYTHONHOME",
-    "PYTHONPATH",
-    "PYTHONUSERBASE",
-    "VIRTUAL_ENV",
-];
-/// Replaces, in a fingerprint, the hash of a file that holds a secret. Such a file is not copied
-/// into the run's folder.
-pub(super) const HOLDS_SECRET: &str = "secret";
 const CARRIED_BYTES_MAX: u64 = 500_000_000;
 
 #[derive(Clone, Default)]
@@ -46,6 +32,11 @@ pub(super) struct Surroundings {
     pub(super) visible_temp_paths: Vec<PathBuf>,
     /// Whether the project is the copy in the folder of an earlier run.
     pub(super) is_carried: bool,
+    /// The values of the plan's secrets, as the box sees them.
+    pub(super) secret_values: BTreeMap<String, String>,
+    /// The secrets that make a file private.
+    pub(super) revealing: Secrets,
+    private_files: Option<PrivateFiles>,
 }
 
 /// The environment of every program in the box, unless the plan overrides it.
@@ -68,13 +59,28 @@ impl Surroundings {
     /// In a replay, `earlier_fingerprint` lists the files and programs that `earlier_run` used.
     pub(super) fn find(
         plan: &RunSpec,
+        secrets: &Secrets,
         earlier_run: Option<&RunFolder>,
         earlier_fingerprint: Option<&Fingerprint>,
     ) -> Result<(Self, RunSpec), Failure> {
+        let mut surroundings = Surroundings {
+            secret_values: secrets.values().clone(),
+            revealing: secrets::revealing(secrets),
+            ..Surroundings::default()
+        };
+        // A value from the environment may name a file, although the plan's text lacks it.
+        let names = plan.names_from_environment();
+        let taken = Vec::from_iter(names.iter().map(|name| secrets.values()[name].as_str()));
+
         // A built-in target needs none of the user's project files.
         let is_built_in_target = plan.system.is_none();
         if is_built_in_target {
-            return Ok(Surroundings::find_for_target(plan));
+            let plan = with_environment_of_target(plan);
+            let server = plan.keys().server.ran.as_ref().map(|ran| ran.path.as_str());
+            let values = plan.virtual_lab().environment.values().map(String::as_str);
+            let texts = values.chain(server).chain(taken);
+            surroundings.visible_temp_paths = named_temporary_entries(texts);
+            return Ok((surroundings, plan));
         }
 
         let mut settings = plan.virtual_lab().clone();
@@ -82,7 +88,7 @@ impl Surroundings {
         let is_first_run = settings.folder.is_none();
 
         // The project has to include the paths that the plan mentions, so search the plan's text.
-        let plan_text = toml_without_generated_paths(plan);
+        let plan_text = toml_without_generated_paths(plan) + &taken.join("\n");
         let project = locate_project(&mut settings, &plan_text)?;
 
         // A replay keeps the first run's environment, unless its programs are no longer there.
@@ -93,13 +99,20 @@ impl Surroundings {
         }
 
         // The plan is written to disk, so keep secrets out of it.
-        let secrets = plan.secret_names();
         settings
             .environment
-            .retain(|name, _| !secrets.contains(name));
+            .retain(|name, _| !secrets.values().contains_key(name));
+        for name in names.intersection(&settings.inherit) {
+            let value = as_seen_inside(&secrets.values()[name], &project);
+            surroundings.secret_values.insert(name.clone(), value);
+        }
+
+        surroundings.use_project_or_saved_copy(project, plan, earlier_run);
+        if let Some(fingerprint) = earlier_fingerprint {
+            surroundings.warn_of_lacking_files(fingerprint);
+        }
 
         // The sandbox hides temporary files, so show those that the run refers to.
-        let mut surroundings = Surroundings::from_project_or_saved_copy(project, earlier_run);
         let variable_values = settings.environment.values().map(String::as_str);
         surroundings.visible_temp_paths =
             named_temporary_entries(variable_values.chain([plan_text.as_str()]));
@@ -109,9 +122,14 @@ impl Surroundings {
     }
 
     /// Uses the project's own files, or the copy in an earlier run's folder if they are missing.
-    fn from_project_or_saved_copy(mut project: Project, earlier_run: Option<&RunFolder>) -> Self {
+    fn use_project_or_saved_copy(
+        &mut self,
+        mut project: Project,
+        plan: &RunSpec,
+        earlier_run: Option<&RunFolder>,
+    ) {
         let saved_copy = earlier_run.and_then(|folder| stand_in(folder.path(), &project));
-        let is_carried = saved_copy.is_some();
+        self.is_carried = saved_copy.is_some();
         if let Some(source) = saved_copy {
             console::tell(&format!(
                 "the project's files are not here, so this run uses {}",
@@ -120,38 +138,32 @@ impl Surroundings {
             project.source = source;
             project.place = PathBuf::new();
         }
-        Surroundings {
-            project: Some(project),
-            visible_temp_paths: Vec::new(),
-            is_carried,
-        }
+        let run = earlier_run.map(RunFolder::path);
+        self.private_files = Some(PrivateFiles::new(&project, plan, run));
+        self.project = Some(project);
     }
 
-    /// The environment for a built-in target: the variables that the plan inherits. A third party's
-    /// server may need other programs, such as `java`, and so gets the first run's `PATH` too.
-    fn find_for_target(plan: &RunSpec) -> (Self, RunSpec) {
-        let server = plan.keys().server.ran.as_ref().map(|ran| ran.path.as_str());
-        let mut names = plan.virtual_lab().inherit.clone();
-        names.retain(|name| !plan.secret_names().contains(name));
-        names.extend(server.map(|_| "PATH".to_owned()));
-        if names.is_empty() {
-            return (Surroundings::default(), plan.clone());
-        }
-        let plan = plan.with_virtual_lab(|settings| {
-            settings.assertions |= server.is_some() && !settings.environment.contains_key("PATH");
-            for name in names {
-                if let Ok(value) = env::var(&name) {
-                    settings.environment.entry(name).or_insert(value);
-                }
+    /// Names the files of the project that an earlier run has read, and that are not here.
+    fn warn_of_lacking_files(&self, earlier: &Fingerprint) {
+        let Some(project) = &self.project else { return };
+        let mut lacking = BTreeSet::new();
+        for (relative, _) in files_of_project(earlier) {
+            let restored = self
+                .revealing
+                .restore(&relative.to_string_lossy())
+                .into_owned();
+            if !within(project, restored.as_ref()).is_some_and(|file| file.exists()) {
+                lacking.insert(up_to_hidden(relative));
             }
-        });
-        let values = plan.virtual_lab().environment.values().map(String::as_str);
-        let visible_temp_paths = named_temporary_entries(values.chain(server));
-        let surroundings = Surroundings {
-            visible_temp_paths,
-            ..Surroundings::default()
-        };
-        (surroundings, plan)
+        }
+        if !lacking.is_empty() {
+            console::warn(&format!(
+                "the recorded run has read files that this one lacks: {}. No run's folder or pack \
+                 has private files, so put your own into {}",
+                listed(&lacking),
+                project.source.display()
+            ));
+        }
     }
 
     /// Maps a path inside the box to the file on this machine.
@@ -161,6 +173,17 @@ impl Surroundings {
             _ if path == Path::new(paths::PROGRAM) => program::path().ok(),
             _ => Some(path.to_owned()),
         }
+    }
+
+    /// Why the file at this path below the project's top is private, if it is.
+    pub(super) fn privacy(&self, relative: &Path) -> Option<Privacy> {
+        if let Some(privacy) = self.private_files.as_ref()?.judge(relative) {
+            return Some(privacy);
+        }
+        let file = within(self.project.as_ref()?, relative)?;
+        let holds_secret = self.revealing.occur_in(&relative.to_string_lossy())
+            || testimony_lab::holds_secret(&file, &self.revealing).unwrap_or(true);
+        holds_secret.then_some(Privacy::HoldsSecret)
     }
 
     /// Copies the project files that a run has read into its folder, so that it replays elsewhere.
@@ -184,25 +207,83 @@ impl Surroundings {
         Ok(())
     }
 
-    /// The project files that a run has read. Those with a secret are reported and left out.
+    /// Copies the project into a run's folder, without its private files and its links.
+    pub(super) fn carry_all(&self, folder: &RunFolder) -> Result<(), Failure> {
+        let Some(project) = &self.project else {
+            return Ok(());
+        };
+        let mut paths = vec![PathBuf::new()];
+        while let Some(relative) = paths.pop() {
+            let source = project.source.join(&relative);
+            let kind = fs::symlink_metadata(&source)?;
+            if kind.is_dir() {
+                for entry in fs::read_dir(&source)? {
+                    paths.push(relative.join(entry?.file_name()));
+                }
+            } else if kind.is_file() && self.privacy(&relative).is_none() {
+                let relative = relative.as_path();
+                ProjectFile { relative, source }.copy_into(&folder.file(CARRIED))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The project files that a run has read. Private ones are reported and left out.
     fn files_to_copy<'a>(&self, fingerprint: &'a Fingerprint) -> Vec<ProjectFile<'a>> {
         let mut files = Vec::new();
-        for (path, hash) in &fingerprint.files {
-            if hash == HOLDS_SECRET {
-                let path = path
-                    .trim_start_matches(paths::PROJECT)
-                    .trim_start_matches('/');
-                console::tell(&format!(
-                    "{path} holds a secret, so the run's folder does not carry it"
-                ));
-            } else if let Ok(relative) = Path::new(path).strip_prefix(paths::PROJECT)
-                && let Some(source) = self.locate(Path::new(path))
-            {
+        let mut private: BTreeMap<Privacy, BTreeSet<&Path>> = BTreeMap::new();
+        for (relative, hash) in files_of_project(fingerprint) {
+            if hash == NO_HASH {
+                // A name that has lost a secret leads to no file.
+                let privacy = self.privacy(relative).unwrap_or(Privacy::HoldsSecret);
+                let names = private.entry(privacy).or_default();
+                names.insert(up_to_hidden(relative));
+            } else if let Some(source) = self.locate(&Path::new(paths::PROJECT).join(relative)) {
                 files.push(ProjectFile { relative, source });
             }
         }
+
+        let groups = private.iter();
+        let groups =
+            Vec::from_iter(groups.map(|(why, names)| format!("{} ({why})", listed(names))));
+        if !groups.is_empty() {
+            let groups = groups.join("; ");
+            console::tell(&format!("the run's folder gets no private file: {groups}"));
+        }
         files
     }
+}
+
+fn listed(paths: &BTreeSet<&Path>) -> String {
+    Vec::from_iter(paths.iter().map(|path| path.to_string_lossy())).join(", ")
+}
+
+/// The plan of a built-in target with the variables that it inherits. A third party's server may
+/// need other programs, such as `java`, and so gets the first run's `PATH` too.
+fn with_environment_of_target(plan: &RunSpec) -> RunSpec {
+    let has_server = plan.keys().server.ran.is_some();
+    let mut names = recorded_names(plan);
+    names.extend(has_server.then(|| "PATH".to_owned()));
+    if names.is_empty() {
+        return plan.clone();
+    }
+    plan.with_virtual_lab(|settings| {
+        settings.assertions |= has_server && !settings.environment.contains_key("PATH");
+        for name in names {
+            if let Ok(value) = env::var(&name) {
+                settings.environment.entry(name).or_insert(value);
+            }
+        }
+    })
+}
+
+/// The inherited variables whose values the plan records. Programs get a secret or a variable of
+/// the scenario from the lab instead.
+fn recorded_names(plan: &RunSpec) -> BTreeSet<String> {
+    let mut names = &plan.virtual_lab().inherit - &plan.secret_names();
+    let variables = plan.variables();
+    names.retain(|name| !variables.contains_key(name));
+    names
 }
 
 /// A file's path within the project, and its path on this machine.
@@ -251,7 +332,7 @@ fn record_first_run_settings(settings: &mut Virtual, plan: &RunSpec, project: &P
     let searches_output = plan.searches_node_output() || plan.searches_workload_output();
     settings.switch_on_for_first_run(searches_output);
 
-    let mut environment = inherited(plan.virtual_lab(), project);
+    let mut environment = inherited(&recorded_names(plan), project);
     // Only a first run gets this variable, since a changed environment would change a stored run.
     environment.insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
     environment.append(&mut settings.environment);
@@ -265,7 +346,7 @@ fn use_current_search_paths(settings: &mut Virtual, project: &Project) {
     );
     settings
         .environment
-        .extend(inherited(&Virtual::default(), project));
+        .extend(inherited(&BTreeSet::new(), project));
 }
 
 /// The path of `here` relative to the project's top. The top is that of its Git repository, or
@@ -289,8 +370,20 @@ fn lacks_programs(fingerprint: &Fingerprint) -> bool {
         .any(|path| path.parent().is_some_and(|folder| folder.ends_with("bin")) && !path.exists())
 }
 
-/// The caller's search paths and the variables that the plan asks for, as the box sees them.
-fn inherited(virtual_lab: &Virtual, project: &Project) -> BTreeMap<String, String> {
+/// The caller's search paths and its variables with these `names`, as the box sees them.
+fn inherited(names: &BTreeSet<String>, project: &Project) -> BTreeMap<String, String> {
+    let names = SEARCH_PATHS
+        .into_iter()
+        .chain(names.iter().map(String::as_str));
+    let variables = names.filter_map(|name| {
+        let value = env::var(name).ok().or_else(|| implied_value(name))?;
+        Some((name.to_owned(), as_seen_inside(&value, project)))
+    });
+    variables.collect()
+}
+
+/// A variable's value with the box's path in place of each path into the project.
+fn as_seen_inside(value: &str, project: &Project) -> String {
     let inside = |part: &str| {
         if !part.starts_with('/') {
             return None;
@@ -304,17 +397,10 @@ fn inherited(virtual_lab: &Virtual, project: &Project) -> BTreeMap<String, Strin
                 .to_string(),
         )
     };
-    let names = SEARCH_PATHS
-        .into_iter()
-        .chain(virtual_lab.inherit.iter().map(String::as_str));
-    let variables = names.filter_map(|name| {
-        let value = env::var(name).ok().or_else(|| implied_value(name))?;
-        let parts = value
-            .split(':')
-            .map(|part| inside(part).unwrap_or_else(|| part.to_owned()));
-        Some((name.to_owned(), Vec::from_iter(parts).join(":")))
-    });
-    variables.collect()
+    let parts = value
+        .split(':')
+        .map(|part| inside(part).unwrap_or_else(|| part.to_owned()));
+    Vec::from_iter(parts).join(":")
 }
 
 /// The default for `PYTHONUSERBASE`. Without it, the box would miss the packages in the user's home
@@ -340,7 +426,7 @@ fn named_temporary_entries<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<Path
             .find(|folder| folder.parent().is_some_and(is_temporary))?;
         path.exists().then(|| entry.to_owned())
     };
-    std::collections::BTreeSet::from_iter(words.filter_map(entry))
+    BTreeSet::from_iter(words.filter_map(entry))
         .into_iter()
         .collect()
 }

@@ -19,6 +19,7 @@ use crate::campaign::account::kinds::RunKind;
 use crate::campaign::run_result::{Drawn, RunResult};
 use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::node_logs;
+use crate::running::secrets;
 use crate::shell::failure::Failure;
 
 /// A longer line of a log is read in pieces.
@@ -118,9 +119,13 @@ fn covers(
     run: &RunResult,
 ) -> bool {
     let Some(plan) = &run.plan else { return false };
-    if !entry.names(&violation.text(), &violation.signature)
-        || !entry.fits(&compared_settings(setup, plan))
-    {
+    // An entry may name a word that is also the value of a variable, and so was redacted.
+    let secrets = secrets::complete(&mut plan.clone()).unwrap_or_default();
+    let text = violation.text();
+    let signature = &violation.signature;
+    let is_named = entry.names(&text, signature)
+        || entry.names(&secrets.restore(&text), &secrets.restore(signature));
+    if !is_named || !entry.fits(&compared_settings(setup, plan)) {
         return false;
     }
     let Some(pattern) = entry.log() else {
@@ -129,7 +134,7 @@ fn covers(
     let mut is_logged = false;
     // An unreadable log counts as no match, so the run stays a failure.
     let _ = read_logs(run, plan, &mut |line| {
-        is_logged = is_logged || pattern.is_in(line);
+        is_logged = is_logged || pattern.is_in(line) || pattern.is_in(&secrets.restore(line));
     });
     is_logged
 }

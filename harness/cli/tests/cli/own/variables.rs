@@ -119,7 +119,7 @@ fn the_virtual_lab_keeps_secrets_out_of_its_stamp_and_the_files_that_it_carries(
         "MODE=forgetful",
     ];
     let answer = with_secrets(folder, &words).exits_with(1);
-    answer.complains(&["credentials holds a secret"]);
+    answer.complains(&["credentials (a secret"]);
     assert!(folder.join("runs/latest/project/leaky.py").is_file());
     let answer = with_secrets(folder, &["replay", "runs/latest"]).exits_with(1);
     answer.complains(&["the same run as recorded"]);
@@ -175,7 +175,7 @@ fn a_variable_is_declared_and_set_wins_over_the_environment_and_that_over_the_de
     run.args(["run", "--dry-run", "--set", "a=3"])
         .envs([("a", "2"), ("b", "2")]);
     let answer = Answer::of(run.output().expect("it starts")).exits_with(0);
-    answer.says(&["node 10.99.0.2:8000 32true", "./client 3"]);
+    answer.says(&["node 10.99.0.2:8000 '3${b}true'", "./client 3"]);
     let answer = typed(folder, "run --dry-run --set d=1").exits_with(2);
     answer.complains(&["no variable `d`", "there are a, b, c"]);
     file(folder, "scenario.toml", scenario.replace("var.c", "var.e"));

@@ -106,6 +106,7 @@ impl Monitor {
         let node = &ended.node;
         let since = now - self.patience.aftermath();
         ended.lines = tail.last_lines(since);
+        ended.has_logged_panic = tail.has_panic_among(&ended.lines);
 
         let logged_texts = tail.exit_texts_since(since);
         let is_declared_by_fault =
@@ -191,6 +192,7 @@ fn exit_record(time: Nanos, node: &NodeName, exit: Option<Exit>) -> Ended {
         node: node.clone(),
         exit,
         lines: Vec::new(),
+        has_logged_panic: false,
         excuse: None,
         occasion: None,
     }

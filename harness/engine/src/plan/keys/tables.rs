@@ -394,7 +394,8 @@ pub(super) const EXTERNAL: &[KeyRow] = keys! {
 pub(super) const VIRTUAL: &[KeyRow] = keys! {
     /// decides the order of threads
     "virtual.interleaving": SEED = "1", default "0" {}
-    /// environment variables that the first run copies from your shell
+    /// environment variables that programs get from your shell. A plan [has only their
+    /// names](substitution.md#values-from-the-environment)
     "virtual.inherit": List(&Text) = r#"["JAVA_HOME"]"# {}
     /// the programs' environment
     "virtual.environment": Map(&Text) = r#"{ TZ = "UTC" }"#, default "the search paths" {}

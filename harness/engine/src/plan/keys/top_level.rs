@@ -202,6 +202,12 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     "secrets": List(&Text) = r#"["TOKEN"]"# {
         overlay: extend!(secrets),
     }
+    /// the variables whose values [came from the
+    /// environment](substitution.md#values-from-the-environment), where a replay needs them again
+    "from_environment": List(&Text) = r#"["DB_PASSWORD"]"# {
+        is_recorded: true,
+        overlay: extend!(from_environment),
+    }
     /// the settings that `testimony targets` lists, and `isolation` and `level` for
     /// [transactions](transactions.md). `"option.NAME"`, in quotes, sets [any
     /// option](systems.md#choosing-the-program) of a third-party server

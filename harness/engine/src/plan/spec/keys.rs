@@ -34,6 +34,9 @@ pub struct ScenarioKeys {
     /// The names of the secrets: variables whose values are never written to a plan's file.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(in crate::plan) secrets: Vec<VariableName>,
+    /// The variables whose values came from the environment. A plan's file has only their names.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(in crate::plan) from_environment: BTreeSet<VariableName>,
     /// The table `[variables]`. It may hold the values of secrets, so it is read through
     /// [`RunSpec`](crate::RunSpec).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]

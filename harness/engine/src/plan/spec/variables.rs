@@ -1,7 +1,8 @@
-//! `[variables]` and `secrets`.
+//! `[variables]`, `secrets` and `from_environment`.
 //!
-//! A plan in memory may hold the value of a secret, from its scenario or from `--set`. Its file
-//! never does: [`Plan::to_toml`](crate::Plan::to_toml) writes it
+//! A variable is a secret if the scenario declares it as one, or if its value is
+//! [private](is_private) because it came from the environment. A plan in memory may hold the value
+//! of a secret. Its file never does: [`Plan::to_toml`](crate::Plan::to_toml) writes it
 //! [without its secrets](RunSpec::without_secrets).
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,24 +11,62 @@ use super::RunSpec;
 use super::keys::{ScenarioKeys, VariableName, VariableValue};
 use crate::plan::PlanError;
 use crate::plan::draft::Draft;
+use crate::plan::virtual_lab::SEARCH_PATHS;
 use crate::scenario::secrets::{self, Secrets};
 use crate::scenario::{Description, External, variables_in};
 
 /// Gives the value of an environment variable.
 type Environment<'a> = &'a dyn Fn(&str) -> Option<String>;
 
+/// Whether a value of the environment is recorded by its name alone. `scenario` has the texts that
+/// a plan records anyway.
+fn is_private(name: &str, value: &str, scenario: &[String]) -> bool {
+    let is_spelt_out = scenario.iter().any(|text| secrets::spells_out(text, value));
+    !SEARCH_PATHS.contains(&name) && !is_spelt_out
+}
+
+/// Appends every text, number and boolean in a value of TOML to `texts`.
+fn collect_texts(value: toml::Value, texts: &mut Vec<String>) {
+    let parts = match value {
+        toml::Value::Table(table) => table.into_iter().map(|(_, part)| part).collect(),
+        toml::Value::Array(parts) => parts,
+        toml::Value::String(text) => return texts.push(text),
+        other => return texts.push(other.to_string()),
+    };
+    for part in parts {
+        collect_texts(part, texts);
+    }
+}
+
 impl Draft {
-    /// Lets the `environment` override the scenario's variables and secrets.
+    /// Lets the `environment` override the scenario's variables and secrets. A plan records only
+    /// the name of such a variable, unless the scenario itself contains the value.
     ///
     /// # Errors
     /// If the draft's settings hold a table that cannot be read.
     pub fn take_variables(&mut self, environment: Environment<'_>) -> Result<(), PlanError> {
         let system = self.description();
         let external = self.external.clone();
+        let mut scenario = Vec::new();
+        if let Ok(written) = toml::Value::try_from(&*self) {
+            collect_texts(written, &mut scenario);
+        }
+
         self.change_keys(|keys| {
+            let defaults = keys.values();
+            scenario.extend(defaults.values().cloned());
+            let declared_secrets = keys.declared_secrets(system.as_ref(), external.as_ref());
             for name in keys.declared(system.as_ref(), external.as_ref()) {
-                if let Some(value) = environment(&name).filter(|value| !value.is_empty()) {
-                    keys.set(&name, &value);
+                let Some(value) = environment(&name).filter(|value| !value.is_empty()) else {
+                    continue;
+                };
+                keys.set(&name, &value);
+
+                // A declared secret is asked for anyway, unless a default could take its place.
+                let has_default = defaults.get(&name).is_some_and(|text| !text.is_empty());
+                let is_asked_for = declared_secrets.contains(&name) && !has_default;
+                if !is_asked_for && is_private(&name, &value, &scenario) {
+                    keys.from_environment.insert(VariableName(name));
                 }
             }
         })
@@ -43,20 +82,61 @@ impl RunSpec {
         variables
     }
 
-    /// The variables that are stored by name alone: those in `secrets`, and those that a header or
-    /// a node's address uses.
+    /// The variables that are stored by name alone: those in `secrets`, those that a header or a
+    /// node's address uses, and those whose values came from the environment.
     pub fn secret_names(&self) -> BTreeSet<String> {
-        self.keys
-            .secret_names(self.description(), self.external.as_ref())
+        &self.declared_secrets() | &self.names_from_environment()
     }
 
-    /// Gives a variable or a secret a value, as `--set` does.
+    /// The variables that are secrets wherever their values come from.
+    #[doc(hidden)]
+    pub fn declared_secrets(&self) -> BTreeSet<String> {
+        self.keys
+            .declared_secrets(self.description(), self.external.as_ref())
+    }
+
+    /// The variables whose values came from the environment, and for which no default may stand in.
+    #[doc(hidden)]
+    pub fn names_from_environment(&self) -> BTreeSet<String> {
+        let names = self.keys.from_environment.iter();
+        names.map(|name| name.0.clone()).collect()
+    }
+
+    /// Makes a variable of a value that the run's programs get from the environment, so that no
+    /// replay goes without it. A value that the plan has for the name stays.
+    #[doc(hidden)]
+    pub fn inherit(&mut self, name: &str, value: &str) {
+        let is_recorded = self.virtual_lab.environment.contains_key(name);
+        let is_known = is_recorded || self.check_declared(name).is_ok();
+        if is_known || value.is_empty() || SEARCH_PATHS.contains(&name) {
+            return;
+        }
+        let mut scenario = self.texts_of_system();
+        scenario.extend(self.variables().into_values());
+        let is_private = is_private(name, value, &scenario);
+        self.change_keys(|keys| {
+            keys.set(name, value);
+            if is_private {
+                keys.from_environment.insert(VariableName(name.to_owned()));
+            }
+        });
+    }
+
+    /// Gives a variable or a secret a value, as `--set` does. The plan records that value, unless
+    /// the scenario declares the secret.
     ///
     /// # Errors
     /// If the plan does not declare the name.
     pub fn set_variable(&mut self, name: &str, value: &str) -> Result<(), PlanError> {
         self.check_declared(name)?;
-        self.change_keys(|keys| keys.set(name, value));
+        let is_declared_secret = self.declared_secrets().contains(name);
+        self.change_keys(|keys| {
+            if is_declared_secret {
+                keys.hold(name, value);
+            } else {
+                keys.set(name, value);
+            }
+        });
         Ok(())
     }
 
@@ -92,7 +172,8 @@ impl RunSpec {
             }
         }
         if missing.is_empty() {
-            Ok(Secrets::new(values))
+            let undeclared = &self.names_from_environment() - &self.declared_secrets();
+            Ok(Secrets::with_undeclared(values, &undeclared))
         } else {
             Err(PlanError::MissingSecrets { names: missing })
         }
@@ -111,7 +192,7 @@ impl RunSpec {
             if !keys.secrets.iter().any(|secret| secret.0 == name) {
                 keys.secrets.push(VariableName(name.to_owned()));
             }
-            keys.set(name, value);
+            keys.hold(name, value);
         });
     }
 
@@ -141,7 +222,13 @@ impl RunSpec {
         self.name_passwords();
         let names = self.secret_names();
         if !names.is_empty() {
-            self.change_keys(|keys| keys.forget_values_of(&names));
+            let declared = self.declared_secrets();
+            self.change_keys(|keys| {
+                keys.variables.retain(|name, _| !names.contains(&name.0));
+                if !declared.is_empty() {
+                    keys.forget_hashes_of(&declared);
+                }
+            });
         }
         let mut inherited = self.virtual_lab.environment.keys();
         if inherited.any(|name| names.contains(name)) {
@@ -155,10 +242,17 @@ impl RunSpec {
 
     /// Checks that every `{var.NAME}` is declared.
     pub(in crate::plan) fn check_variables(&self) -> Result<(), PlanError> {
-        let mut texts = Vec::from_iter(self.description().map(Description::to_toml));
-        texts.extend(self.texts_of_own_test());
+        let texts = self.texts_of_system();
         let mut used = texts.iter().flat_map(|text| variables_in(text));
         used.try_for_each(|name| self.check_declared(&name))
+    }
+
+    /// The texts of `[system]`, with all its commands and requests.
+    #[doc(hidden)]
+    pub fn texts_of_system(&self) -> Vec<String> {
+        let mut texts = Vec::from_iter(self.description().map(Description::to_toml));
+        texts.extend(self.texts_of_own_test());
+        texts
     }
 
     /// The commands and requests of the user's own faults, workload and check.
@@ -198,10 +292,9 @@ impl ScenarioKeys {
         variables.map(|(name, value)| (name.0, value.0)).collect()
     }
 
-    fn forget_values_of(&mut self, secrets: &BTreeSet<String>) {
-        self.variables.retain(|name, _| !secrets.contains(&name.0));
-
-        // A short password could be guessed from its hash.
+    /// Removes the hashes of the values that the scenario has for `secrets`, since a short password
+    /// could be guessed from its hash.
+    fn forget_hashes_of(&mut self, secrets: &BTreeSet<String>) {
         let Some(origin) = &mut self.origin else {
             return;
         };
@@ -212,12 +305,18 @@ impl ScenarioKeys {
         }
     }
 
+    /// Gives a variable a value that does not come from the environment.
     pub(crate) fn set(&mut self, name: &str, value: &str) {
+        self.from_environment.retain(|taken| taken.0 != name);
+        self.hold(name, value);
+    }
+
+    fn hold(&mut self, name: &str, value: &str) {
         let name = VariableName(name.to_owned());
         self.variables.insert(name, VariableValue(value.to_owned()));
     }
 
-    fn secret_names(
+    fn declared_secrets(
         &self,
         system: Option<&Description>,
         external: Option<&External>,
@@ -235,7 +334,8 @@ impl ScenarioKeys {
         system: Option<&Description>,
         external: Option<&External>,
     ) -> BTreeSet<String> {
-        let mut names = self.secret_names(system, external);
+        let mut names = self.declared_secrets(system, external);
+        names.extend(self.from_environment.iter().map(|name| name.0.clone()));
         names.extend(self.values().into_keys());
         names
     }

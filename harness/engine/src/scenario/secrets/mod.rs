@@ -2,15 +2,20 @@
 //!
 //! A value is replaced with `${NAME}`. Programs rarely print a value as it is, so each character
 //! may also be escaped as in JSON, a URL, HTML or a shell, and the whole may be in base64.
+//! A value that is a secret only because it came from the environment may be an ordinary word,
+//! which is replaced only where it stands alone.
 
 mod replies;
+mod words;
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
+
+pub(crate) use words::spells_out;
 
 /// The least length of a secret that is redacted. A shorter one occurs by chance in any log.
 pub const LENGTH_MIN: usize = 4;
@@ -24,13 +29,29 @@ pub struct Secrets {
     patterns: Vec<Pattern>,
     /// For each byte, whether a pattern may begin with it. Empty if there is no pattern.
     first_bytes: Vec<bool>,
+    /// `None` if these are the secrets without words already.
+    without_words: Option<Box<Secrets>>,
 }
 
 #[derive(Clone)]
 struct Pattern {
-    replacement: String,
+    name: String,
+    kind: Kind,
     /// For each character of the secret, its plain and its escaped forms.
     characters: Vec<Vec<String>>,
+}
+
+/// How much a match of a pattern says.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// The scenario has made the value a secret.
+    Declared,
+    /// A value of the environment that occurs nowhere by chance.
+    Distinctive,
+    /// A value of the environment that may be an ordinary word. It matches only as a whole.
+    Word,
+    /// Such a word in base64, which has no boundaries.
+    EncodedWord,
 }
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -40,16 +61,64 @@ enum Match {
     NeedsMore,
 }
 
+/// Redacts a stream that comes in pieces.
+#[doc(hidden)]
+#[derive(Debug, Default)]
+pub struct Redaction {
+    /// The last bytes that were passed on, and then those that may be the start of a value.
+    bytes: Vec<u8>,
+    passed_on: usize,
+    has_replaced: bool,
+}
+
+impl Redaction {
+    /// Appends to `out` as much of the stream as is certain. After the last piece that is all.
+    pub fn feed(&mut self, secrets: &Secrets, piece: &[u8], is_last: bool, out: &mut Vec<u8>) {
+        self.bytes.extend_from_slice(piece);
+        let written = out.len();
+        let end = secrets.scan(&self.bytes, self.passed_on, is_last, out);
+        self.has_replaced |= out[written..] != self.bytes[self.passed_on..end];
+        self.passed_on = end.min(words::CONTEXT);
+        self.bytes.drain(..end - self.passed_on);
+    }
+
+    /// Whether the stream has held a value so far.
+    pub fn has_replaced(&self) -> bool {
+        self.has_replaced
+    }
+}
+
 impl Secrets {
     /// The secrets with these values.
     pub fn new(values: BTreeMap<String, String>) -> Self {
-        let patterns = values.iter().flat_map(|(name, value)| {
-            forms(value.trim()).into_iter().map(move |form| Pattern {
-                replacement: format!("${{{name}}}"),
-                characters: form.chars().map(spellings).collect(),
-            })
-        });
-        let patterns: Vec<Pattern> = patterns.collect();
+        Secrets::with_undeclared(values, &BTreeSet::new())
+    }
+
+    /// The same, if the `undeclared` ones are secrets only because they came from the environment.
+    pub(crate) fn with_undeclared(
+        values: BTreeMap<String, String>,
+        undeclared: &BTreeSet<String>,
+    ) -> Self {
+        let mut patterns = Vec::new();
+        for (name, value) in &values {
+            for (form, kind) in forms(value.trim(), !undeclared.contains(name)) {
+                patterns.push(Pattern {
+                    name: name.clone(),
+                    kind,
+                    characters: form.chars().map(spellings).collect(),
+                });
+            }
+        }
+
+        let distinctive = patterns.iter().filter(|pattern| !pattern.is_of_word());
+        let without_words = Secrets::of_patterns(values.clone(), distinctive.cloned().collect());
+        Secrets {
+            without_words: Some(Box::new(without_words)),
+            ..Secrets::of_patterns(values, patterns)
+        }
+    }
+
+    fn of_patterns(values: BTreeMap<String, String>, patterns: Vec<Pattern>) -> Self {
         let mut first_bytes = vec![false; if patterns.is_empty() { 0 } else { 256 }];
         for spelling in patterns.iter().flat_map(|pattern| &pattern.characters[0]) {
             first_bytes[usize::from(spelling.as_bytes()[0])] = true;
@@ -58,7 +127,25 @@ impl Secrets {
             values,
             patterns,
             first_bytes,
+            without_words: None,
         }
+    }
+
+    /// The secrets that make a text private by occurring in it. An ordinary word does not.
+    #[doc(hidden)]
+    pub fn without_words(&self) -> &Secrets {
+        self.without_words.as_deref().unwrap_or(self)
+    }
+
+    /// The same without the undeclared values for which `is_harmless` holds either.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_harmless(&self, is_harmless: impl Fn(&str) -> bool) -> Secrets {
+        let mut patterns = self.without_words().patterns.clone();
+        patterns.retain(|pattern| {
+            pattern.kind == Kind::Declared || !is_harmless(&self.values[&pattern.name])
+        });
+        Secrets::of_patterns(self.values.clone(), patterns)
     }
 
     /// The values by name.
@@ -85,6 +172,19 @@ impl Secrets {
         }
     }
 
+    /// A redacted text with its values again, for a search whose result must not depend on them.
+    /// It is not to be written anywhere.
+    #[doc(hidden)]
+    pub fn restore<'a>(&self, redacted: &'a str) -> Cow<'a, str> {
+        let mut text = Cow::Borrowed(redacted);
+        if !self.is_empty() && redacted.contains("${") {
+            for (name, value) in &self.values {
+                text = Cow::Owned(text.replace(&placeholder(name), value.trim()));
+            }
+        }
+        text
+    }
+
     /// Whether the text holds a value.
     pub fn occur_in(&self, text: &str) -> bool {
         matches!(self.redact(text), Cow::Owned(_))
@@ -93,29 +193,37 @@ impl Secrets {
     /// Appends a piece of a stream to `out`, redacted, and returns how many bytes it took. Unless
     /// the piece `is_last`, it leaves an end that may begin a value: pass that again with the next.
     pub fn redact_stream(&self, piece: &[u8], is_last: bool, out: &mut Vec<u8>) -> usize {
+        self.scan(piece, 0, is_last, out)
+    }
+
+    /// Redacts `input` from `start` on, and returns how far it came. The bytes before `start` only
+    /// tell whether a word goes on.
+    fn scan(&self, input: &[u8], start: usize, is_last: bool, out: &mut Vec<u8>) -> usize {
         let may_begin = |byte: &u8| self.first_bytes.get(usize::from(*byte)) == Some(&true);
-        let mut at = 0;
-        while let Some(skipped) = piece[at..].iter().position(may_begin) {
-            out.extend(&piece[at..at + skipped]);
+        let mut at = start;
+        while let Some(skipped) = input[at..].iter().position(may_begin) {
+            out.extend(&input[at..at + skipped]);
             at += skipped;
-            let matches = self.patterns.iter().filter_map(|pattern| {
-                Some((pattern.find(&piece[at..], is_last)?, &pattern.replacement))
-            });
+            let (before, rest) = input.split_at(at);
+            let matches = self
+                .patterns
+                .iter()
+                .filter_map(|pattern| Some((pattern.find(before, rest, is_last)?, &pattern.name)));
             // The longest match wins, and one that needs more input may become the longest.
             match matches.max() {
                 Some((Match::NeedsMore, _)) => return at,
-                Some((Match::Length(length), replacement)) => {
-                    out.extend(replacement.as_bytes());
+                Some((Match::Length(length), name)) => {
+                    out.extend(placeholder(name).as_bytes());
                     at += length;
                 }
                 None => {
-                    out.push(piece[at]);
+                    out.push(input[at]);
                     at += 1;
                 }
             }
         }
-        out.extend(&piece[at..]);
-        piece.len()
+        out.extend(&input[at..]);
+        input.len()
     }
 
     /// The text with the value in place of each `${NAME}`, as `spell` writes it.
@@ -143,8 +251,16 @@ impl fmt::Debug for Secrets {
 }
 
 impl Pattern {
-    /// The longest match at the start of `input`.
-    fn find(&self, input: &[u8], is_last: bool) -> Option<Match> {
+    fn is_of_word(&self) -> bool {
+        matches!(self.kind, Kind::Word | Kind::EncodedWord)
+    }
+
+    /// The longest match at the start of `input`, which follows the bytes `before`.
+    fn find(&self, before: &[u8], input: &[u8], is_last: bool) -> Option<Match> {
+        if self.kind == Kind::Word && !words::may_begin_after(before) {
+            return None;
+        }
+
         // A character has spellings of several lengths, so keep every offset at which the
         // characters so far can end.
         let mut ends = vec![0];
@@ -167,8 +283,20 @@ impl Pattern {
             }
             ends = next;
         }
+
+        if self.kind == Kind::Word {
+            if !is_last && ends.contains(&input.len()) {
+                return Some(Match::NeedsMore);
+            }
+            ends.retain(|end| !input.get(*end).copied().is_some_and(words::is_in_word));
+        }
         ends.pop().map(Match::Length)
     }
+}
+
+/// What stands in place of a secret's value.
+pub(crate) fn placeholder(name: &str) -> String {
+    format!("${{{name}}}")
 }
 
 /// The names of all `${NAME}` in a text.
@@ -178,14 +306,26 @@ pub(crate) fn names_in(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The texts that would reveal a secret: its value, its long words, and its forms in base64.
-fn forms(value: &str) -> Vec<String> {
-    if value.chars().count() < LENGTH_MIN {
+fn forms(value: &str, is_declared: bool) -> Vec<(String, Kind)> {
+    if value.chars().count() < LENGTH_MIN || (!is_declared && words::is_everywhere(value)) {
         return Vec::new();
     }
-    let words = value.split_whitespace().filter(|word| *word != value);
-    let parts = words.map(str::to_owned).chain(in_base64(value));
-    let parts = parts.filter(|part| part.len() >= PART_LENGTH_MIN);
-    parts.chain([value.to_owned()]).collect()
+    let kind_of = |text: &str, kind_of_word: Kind| match (is_declared, words::is_word(text)) {
+        (true, _) => Kind::Declared,
+        (false, true) => kind_of_word,
+        (false, false) => Kind::Distinctive,
+    };
+
+    let mut forms = Vec::new();
+    for part in value.split_whitespace().filter(|part| *part != value) {
+        forms.push((part.to_owned(), kind_of(part, Kind::Word)));
+    }
+    for encoded in in_base64(value) {
+        forms.push((encoded, kind_of(value, Kind::EncodedWord)));
+    }
+    forms.retain(|(form, _)| form.len() >= PART_LENGTH_MIN);
+    forms.push((value.to_owned(), kind_of(value, Kind::Word)));
+    forms
 }
 
 /// The characters that depend on the value alone, for each of its three alignments in base64.
@@ -262,6 +402,39 @@ mod tests {
         Secrets::new([("S".to_owned(), value.to_owned())].into())
     }
 
+    pub(super) fn undeclared(value: &str) -> Secrets {
+        let values = [("S".to_owned(), value.to_owned())].into();
+        Secrets::with_undeclared(values, &["S".to_owned()].into())
+    }
+
+    #[test]
+    fn a_word_of_the_environment_is_replaced_only_where_it_stands_alone() {
+        let word = undeclared("btree");
+        let longer = "subtree btrees btree_map ébtree";
+        assert_eq!(word.redact(longer), longer);
+        for before in ["", "a=", "a%3D", r"a\n", r"\u0022", "\x1b[1;32m"] {
+            let line = format!("{before}btree.");
+            assert_eq!(word.redact(&line), format!("{before}${{S}}."));
+            assert_eq!(word.restore(&word.redact(&line)), line);
+        }
+        assert!(!word.without_words().occur_in("btree"));
+        assert_eq!(secret("btree").redact("subtree"), "su${S}");
+    }
+
+    #[test]
+    fn a_distinctive_value_of_the_environment_is_replaced_anywhere_and_a_literal_nowhere() {
+        for value in ["made-up-token", "s3same99", "p@ssword"] {
+            let secrets = undeclared(value);
+            let glued = format!("-p{value}x");
+            assert_eq!(secrets.without_words().redact(&glued), "-p${S}x");
+            assert!(secrets.without_harmless(|_| true).is_empty());
+            assert!(secret(value).without_harmless(|_| true).occur_in(value));
+        }
+        for value in ["1", "x", "true", "false", "null", "8080", "0.25"] {
+            assert!(undeclared(value).is_empty(), "{value}");
+        }
+    }
+
     #[test]
     fn a_value_is_found_in_its_usual_escapes() {
         let secrets = secret("a/b+c\"d&é'=");
@@ -321,6 +494,26 @@ mod tests {
             }
             secrets.redact_stream(&waiting, true, &mut out);
             prop_assert_eq!(String::from_utf8(out).unwrap(), text.replace(&value, "${S}"));
+        }
+
+        #[test]
+        fn a_word_in_any_pieces_is_redacted_like_the_words_of_the_whole(
+            value in "[ab]{4}",
+            words in prop::collection::vec("[ab]{0,5}", 0..60),
+            size in 1..9_usize,
+        ) {
+            let secrets = undeclared(&value);
+            let mut redaction = Redaction::default();
+            let mut out = Vec::new();
+            let text = words.join(" ");
+            for piece in text.as_bytes().chunks(size) {
+                redaction.feed(&secrets, piece, false, &mut out);
+            }
+            redaction.feed(&secrets, &[], true, &mut out);
+
+            let replaced = words.iter().map(|word| if *word == value { "${S}" } else { word });
+            prop_assert_eq!(String::from_utf8(out).unwrap(), Vec::from_iter(replaced).join(" "));
+            prop_assert_eq!(spells_out(&text, &value), words.contains(&value));
         }
     }
 }

@@ -13,7 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 
 use rustix::event::{PollFd, PollFlags, poll};
-use testimony_engine::scenario::secrets::Secrets;
+use testimony_engine::scenario::secrets::{Redaction, Secrets};
 
 use terminal::{ColourFilter, Terminal};
 
@@ -44,8 +44,7 @@ struct Destination {
     file: File,
     /// Strips colour codes. It is set only for a terminal, where programs add them.
     colours: Option<ColourFilter>,
-    /// The bytes that are not written yet, because they may be the start of a secret to redact.
-    unredacted_tail: Vec<u8>,
+    redaction: Redaction,
 }
 
 /// Brings the file at `path` up to date with all that a child has written so far. On a busy machine
@@ -89,7 +88,7 @@ impl OutputCopy {
             out: Mutex::new(Destination {
                 file,
                 colours: colour_filter,
-                unredacted_tail: Vec::new(),
+                redaction: Redaction::default(),
             }),
         });
         copier.spawn_thread()?;
@@ -157,13 +156,14 @@ impl Destination {
     fn write(&mut self, piece: &[u8], secrets: &Secrets) {
         // Strip colour codes before redacting, because a code inside a secret would keep it from
         // matching.
+        let mut plain = Vec::new();
         match &mut self.colours {
-            Some(filter) => filter.pass(piece, &mut self.unredacted_tail),
-            None => self.unredacted_tail.extend(piece),
+            Some(filter) => filter.pass(piece, &mut plain),
+            None => plain.extend(piece),
         }
         let mut redacted = Vec::new();
-        let taken = secrets.redact_stream(&self.unredacted_tail, piece.is_empty(), &mut redacted);
-        self.unredacted_tail.drain(..taken);
+        self.redaction
+            .feed(secrets, &plain, piece.is_empty(), &mut redacted);
         // Ignore a failed write, so that a full disk does not block the program. Writing the
         // history will report the error.
         let _ = self.file.write_all(&redacted);

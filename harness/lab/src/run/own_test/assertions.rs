@@ -1,11 +1,13 @@
 //! Follows the files into which the run's programs write their assertions.
 
+use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::fs::{self, File};
 use std::io::{Seek, SeekFrom};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 
+use serde_json::{Deserializer, Value as Json};
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind, Monitor};
 use testimony_engine::scenario::secrets::Secrets;
@@ -94,8 +96,9 @@ impl AssertionWatch {
             self.has_sdk |= !text.is_empty();
 
             let hits_before = self.seen.hits();
-            for line in self.secrets.redact(&text).lines() {
-                record_assertion(line, program, now, &mut self.seen, monitor);
+            for line in text.lines() {
+                let line = redacted(line, &self.secrets);
+                record_assertion(&line, program, now, &mut self.seen, monitor);
             }
 
             // Count only test programs: a node's assertion does not show that the workload works.
@@ -125,6 +128,48 @@ impl AssertionWatch {
 
     pub(in crate::run) fn close_files(&mut self) {
         self.writers.clear();
+    }
+}
+
+/// A line of assertions without secrets. Only the texts that a finding quotes are changed, since a
+/// value such as `always` or `message` also occurs in the syntax of the line.
+fn redacted<'a>(line: &'a str, secrets: &Secrets) -> Cow<'a, str> {
+    if !secrets.occur_in(line) {
+        return Cow::Borrowed(line);
+    }
+    let mut redacted = String::new();
+    for parsed in Deserializer::from_str(line.trim_start_matches('\0')).into_iter::<Json>() {
+        let Ok(mut parsed) = parsed else {
+            return secrets.redact(line);
+        };
+        for field in ["message", "location", "details"] {
+            if let Some(quoted) = parsed.pointer_mut(&format!("/antithesis_assert/{field}")) {
+                redact_texts(quoted, secrets);
+            }
+        }
+        redacted += &parsed.to_string();
+    }
+    Cow::Owned(redacted)
+}
+
+fn redact_texts(value: &mut Json, secrets: &Secrets) {
+    match value {
+        Json::String(text) => *text = secrets.redact(text).into_owned(),
+        Json::Array(items) => {
+            for item in items {
+                redact_texts(item, secrets);
+            }
+        }
+        Json::Object(entries) => {
+            for (key, mut entry) in std::mem::take(entries) {
+                redact_texts(&mut entry, secrets);
+                entries.insert(secrets.without_words().redact(&key).into_owned(), entry);
+            }
+        }
+        Json::Number(number) if secrets.occur_in(&number.to_string()) => {
+            *value = secrets.redact(&number.to_string()).into_owned().into();
+        }
+        _ => {}
     }
 }
 

@@ -53,8 +53,6 @@ struct RunClock {
 struct Pass {
     bytes_read: u64,
     last_bytes: Vec<u8>,
-    /// The bytes that are not parsed yet, because they may be the start of a secret to redact.
-    unredacted: Vec<u8>,
     lines: EventReader,
     /// How the program's times map to the run's. It is known from the first event on.
     origin: Option<Origin>,
@@ -90,7 +88,8 @@ impl HistoryReader {
     /// The next event, or `None` if the file has no further complete line at present. If a running
     /// program saves another history in the file, the events begin again with the first of that.
     pub(super) fn next_event(&mut self, now: Nanos) -> Result<Option<Event>, String> {
-        let event = self.next_recorded_event()?;
+        let event = self.next_recorded_event();
+        let event = event.map_err(|why| self.secrets.redact(&why).into_owned())?;
         let Some(header) = self.pass.lines.header() else {
             return Ok(None);
         };
@@ -105,6 +104,7 @@ impl HistoryReader {
         let Some(mut event) = event else {
             return Ok(None);
         };
+        self.secrets.redact_event(&mut event);
         let time = event.time.ok_or("an event has no `time`")?;
         let find_origin = || self.clock.origin(header, time, now);
         let origin = *self.pass.origin.get_or_insert_with(find_origin);
@@ -164,7 +164,7 @@ impl HistoryReader {
             if (piece.is_empty() || needs_conversion) && !self.has_program_ended {
                 break;
             }
-            self.pass.feed(&piece, &self.secrets);
+            self.pass.feed(&piece);
             check_length(self.pass.bytes_read)?;
         }
         Ok(None)
@@ -204,18 +204,13 @@ impl HistoryReader {
 
 impl Pass {
     /// Takes the next bytes of the file. An empty piece is its end.
-    fn feed(&mut self, piece: &[u8], secrets: &Secrets) {
+    fn feed(&mut self, piece: &[u8]) {
         self.is_at_end = piece.is_empty();
         self.bytes_read += piece.len() as u64;
         self.last_bytes.extend_from_slice(piece);
         let surplus = self.last_bytes.len().saturating_sub(OVERLAP);
         self.last_bytes.drain(..surplus);
-
-        let mut redacted = Vec::new();
-        self.unredacted.extend_from_slice(piece);
-        let taken = secrets.redact_stream(&self.unredacted, self.is_at_end, &mut redacted);
-        self.unredacted.drain(..taken);
-        self.lines.feed(&redacted);
+        self.lines.feed(piece);
     }
 }
 
@@ -339,8 +334,14 @@ fn merge_headers(mut header: Header, program_history: &HistoryReader) -> Header 
         .header()
         .cloned()
         .unwrap_or_default();
+    let secrets = &program_history.secrets;
     header.initial = program_header.initial;
-    for (key, value) in program_header.extra {
+    if let Some(initial) = &mut header.initial {
+        secrets.redact_judged(initial);
+    }
+    for (key, mut value) in program_header.extra {
+        // A field of the header may name the promise or the level.
+        secrets.redact_judged(&mut value);
         header.set(&key, value);
     }
     header

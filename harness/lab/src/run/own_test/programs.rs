@@ -412,11 +412,12 @@ impl TestPrograms {
     fn completed_after_offset(&self, bytes: u64) -> Option<u64> {
         let pattern = self.context.plan.workload_program()?.completed.as_ref()?;
         let output = tail_within(&self.context.output(FindingKind::Workload), bytes, u64::MAX);
+        let secrets = self.context.shell.spawner.secrets();
         Some(
             output
                 .unwrap_or_default()
                 .lines()
-                .filter(|line| pattern.is_in(line))
+                .filter(|line| pattern.is_in(&secrets.restore(line)))
                 .count() as u64,
         )
     }

@@ -130,6 +130,10 @@ fn value_at(place: &Place, response: &Heard) -> Option<Json> {
 }
 
 fn canonical_text(value: &Json, secrets: &Secrets) -> String {
+    // A position is read as a number again.
+    if value.is_number() {
+        return value.to_string();
+    }
     let mut value = value.clone();
     value.sort_all_objects();
     let text = value

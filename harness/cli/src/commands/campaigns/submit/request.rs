@@ -19,6 +19,7 @@ use crate::commands::args::{
 };
 use crate::commands::clusters::{hunt, run, simulate};
 use crate::files::run_folder::utc_now;
+use crate::running::secrets;
 use crate::shell::failure::Failure;
 use crate::shell::{chance, console, program};
 
@@ -87,6 +88,7 @@ pub(super) fn job(arguments: &CampaignArguments) -> Result<(Job, PathBuf), Failu
         words: command_words,
         regressions,
         variables: BTreeMap::new(),
+        needs: BTreeSet::new(),
         kubernetes: kubernetes_options(arguments),
         slurm: slurm_options(arguments, &results_folder)?,
     };
@@ -319,17 +321,20 @@ fn embed_regression_tests() -> Result<Option<String>, Failure> {
     Ok((!files.is_empty()).then_some(text))
 }
 
-/// Copies into the job the scenario's variables that this process's environment sets. Refuses a job
-/// that contains a secret, since it is written to files and stored by the scheduler.
+/// Puts into the job the variables that this process's environment sets: by name alone, unless a
+/// plan records the value too. Refuses a job that contains a secret, since it is written to files
+/// and stored by the scheduler.
 fn add_environment_variables(
     job: &mut Job,
     mut plan: RunSpec,
     assignments: &[String],
 ) -> Result<(), Failure> {
     plan.name_passwords();
+    secrets::take_inherited(&mut plan);
     let secret_names = plan.secret_names();
-    let secrets = local_secrets(&plan)?;
+    let secrets = secrets::revealing(&local_secrets(&plan)?);
 
+    job.needs = plan.names_from_environment();
     job.variables = plan.without_secrets().variables();
     job.variables.retain(|name, _| env::var_os(name).is_some());
 
@@ -379,7 +384,8 @@ fn warn_if_pods_lack_secrets(job: &Job, needed: BTreeSet<String>) {
     if pods_need_secrets && job.kubernetes.secrets.is_empty() {
         let names = Vec::from_iter(needed).join(", ");
         console::warn(&format!(
-            "the pods need {names}; --secret names a Secret that has them"
+            "the pods need {names}; --secret names a Secret that has them, and --set puts a value \
+             that is no secret into the job"
         ));
     }
 }

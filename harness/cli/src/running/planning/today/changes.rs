@@ -76,6 +76,10 @@ impl<'a> ScenarioChanges<'a> {
     pub(super) fn apply(&self) -> Result<UpdatedPlan, Failure> {
         let mut keys = BTreeSet::from_iter(self.stored.0.keys().chain(self.today.0.keys()));
         keys.extend(self.hashes.keys());
+        // With the default in place of a value from the environment, a kept bug could pass.
+        for name in self.plan.names_from_environment() {
+            keys.remove(&format!("variables.{name}"));
+        }
         let mut taken = Vec::new();
         let mut kept = Vec::new();
         for key in keys {
@@ -128,7 +132,7 @@ impl<'a> ScenarioChanges<'a> {
         let Some(name) = key.strip_prefix("variables.") else {
             return false;
         };
-        if self.plan.secret_names().contains(name) {
+        if self.plan.declared_secrets().contains(name) {
             return false;
         }
         let texts = self.plan.texts_of_own_test().join("\n");
