@@ -45,7 +45,7 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
-      - run: cargo run --release -- run
+      - run: cargo run --release -- run --target raft
       - run: cargo test --workspace
         if: ${{ !cancelled() }}
   # The build of a release takes a quarter of an hour, for which .ci/run has no room.

@@ -160,6 +160,9 @@ mod tests {
     #[test]
     fn the_first_command_is_read_from_the_readme_without_its_comment() {
         let readme = fs::read_to_string(toolbox::root().join("README.md")).unwrap();
-        assert_eq!(first_command(&readme), Some(vec!["run"]));
+        assert_eq!(
+            first_command(&readme),
+            Some(vec!["run", "--target", "raft"])
+        );
     }
 }

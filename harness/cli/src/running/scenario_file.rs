@@ -1,8 +1,8 @@
 //! Finds a command's scenario, and overlays it with the options of the command line.
 //!
 //! A test that is meant for the user's system but runs another would always pass. So a scenario in
-//! the current folder is never ignored, an empty one is refused, and if nothing names a system, the
-//! output says which one was tested.
+//! the current folder is never ignored, and an empty one is refused, as is a command that names no
+//! system.
 
 pub(super) mod written;
 
@@ -18,11 +18,6 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 use written::WrittenKeys;
 
-/// Printed before and after a run for which the user has named no system.
-pub(crate) const BUNDLED: &str = "no target was given, so this run tests the Raft that comes with \
-    Testimony; `testimony init` writes a scenario \
-                                  for yours";
-
 /// The scenario on the command line, or else `scenario.toml` if the working directory has one.
 pub(crate) fn or_usual(typed: Option<&Path>) -> Option<PathBuf> {
     typed
@@ -34,10 +29,21 @@ fn is_here() -> bool {
     Path::new(USUAL).is_file()
 }
 
-/// Whether the user said what to test. A planted bug belongs to one target, so it names that
-/// target.
-pub(crate) fn names_a_system(draft: &Draft) -> bool {
-    draft.target.is_some() || draft.bug.is_some() || draft.system.is_some() || runs_a_program(draft)
+/// Refuses a command that does not say what to test, as after a wrong working directory. A planted
+/// bug belongs to one target, and the simulator runs only the bundled protocols.
+pub(crate) fn require_system(draft: &Draft) -> Result<(), Failure> {
+    let is_simulated = draft.lab.as_deref().map(LabKind::of) == Some(LabKind::Sim);
+    let is_bundled = draft.bug.is_some() || is_simulated;
+    let is_own = draft.system.is_some() || draft.program.is_some() || runs_a_program(draft);
+    if draft.target.is_some() || is_bundled || is_own {
+        return Ok(());
+    }
+    let hint = "name your scenario, or write one with `testimony init`; --target raft tests the \
+                Raft that comes with Testimony";
+    Err(Failure::usage_with_hint(
+        anyhow!("neither an option nor a scenario names a system to test"),
+        Some(hint),
+    ))
 }
 
 /// Whether the draft's lab runs the program after `--`, and so needs no target.

@@ -181,7 +181,8 @@ fn an_interrupted_run_is_broken_and_a_killed_one_leaves_no_process() {
     let start = |name: &str| {
         let here = folder.path().join(name);
         fs::create_dir(&here).unwrap();
-        let harness = Harness::start(&here, &["--lab", "virtual", "--nodes", "3", "--rate", "20"]);
+        let words = "--target raft --lab virtual --nodes 3 --rate 20";
+        let harness = Harness::start(&here, &Vec::from_iter(words.split(' ')));
         let history = || fs::read_to_string(here.join("runs/latest/history.jsonl"));
         wait_for("an answer", || {
             history().is_ok_and(|text| text.contains("\"ok\""))
@@ -253,8 +254,8 @@ mod slow {
     #[test]
     fn a_power_loss_takes_unsynced_writes_only_and_does_so_again_in_a_second_run() {
         let Some(folder) = workplace() else { return };
-        let run =
-            "run --lab virtual --nodes 3 --rate 20 --time 5s --seed 1 --nemesis power-loss-all";
+        let run = "run --target raft --lab virtual --nodes 3 --rate 20 --time 5s --seed 1 \
+                   --nemesis power-loss-all";
         typed(folder.path(), run).exits_with(0);
         let lost = typed(
             folder.path(),

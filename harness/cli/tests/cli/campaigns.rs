@@ -136,7 +136,9 @@ fn jobs_run_side_by_side_in_namespaces_of_their_own_and_all_hear_an_interrupt() 
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();
     let lab = if has_lab("netns") { "netns" } else { "process" };
-    let words = format!("--lab {lab} --nodes 3 --rate 20 --nemesis none --seeds 5 --jobs 2 --json");
+    let words = format!(
+        "--target raft --lab {lab} --nodes 3 --rate 20 --nemesis none --seeds 5 --jobs 2 --json"
+    );
     let harness = Harness::start(here, &Vec::from_iter(words.split(' ')));
     wait_for("two runs at once", || recordings(here) == 2);
     let answer = harness
@@ -156,7 +158,7 @@ fn jobs_run_side_by_side_in_namespaces_of_their_own_and_all_hear_an_interrupt() 
 #[test]
 fn no_job_outlives_a_harness_that_is_killed() {
     let folder = tempfile::tempdir().unwrap();
-    let words = "--nodes 1 --rate 20 --nemesis none --seeds 2 --jobs 2";
+    let words = "--target raft --nodes 1 --rate 20 --nemesis none --seeds 2 --jobs 2";
     let mut harness = Harness::start(folder.path(), &Vec::from_iter(words.split(' ')));
     wait_for("two runs at once", || recordings(folder.path()) == 2);
     harness.kill();

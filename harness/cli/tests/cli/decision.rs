@@ -59,7 +59,7 @@ fn no_excuse_lets_a_stored_run_with_a_bug_pass() {
 #[test]
 fn a_hunt_names_its_first_runs_and_what_its_lab_cannot_show() {
     let folder = tempfile::tempdir().unwrap();
-    let hunt = "hunt --nodes 3 --time 2s --rate 30 --seeds 7..8 --no-shrink";
+    let hunt = "hunt --target raft --nodes 3 --time 2s --rate 30 --seeds 7..8 --no-shrink";
     let passed = typed(folder.path(), &format!("{hunt} --verbose")).exits_with(0);
     passed.says(&["the failover run: pass", "unexplored the simulator"]);
     let found = typed(folder.path(), &format!("{hunt} --bug local-reads --json")).exits_with(1);

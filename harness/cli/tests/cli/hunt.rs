@@ -88,7 +88,7 @@ fn the_checkers_time_limit_is_not_taken_for_the_length_of_a_run() {
     for (time, warns) in [("", true), (" --time 9s", false)] {
         let answer = typed(
             folder.path(),
-            &format!("run --dry-run --time-limit 60s{time}"),
+            &format!("run --target raft --dry-run --time-limit 60s{time}"),
         );
         assert_eq!(answer.stderr.contains("limits the checker"), warns);
     }

@@ -58,7 +58,7 @@ fn real_servers_commit_transactions_and_show_a_planted_bug() {
     let run = |options| {
         typed(
             folder.path(),
-            &format!("run --nemesis none --seed 1 {options}"),
+            &format!("run --target raft --nemesis none --seed 1 {options}"),
         )
     };
     // A single node holds no elections, however busy the machine is.

@@ -10,7 +10,7 @@ use tempfile::{TempDir, tempdir};
 
 use crate::program::{Answer, file, has_lab, text_of, typed};
 
-const SHORT_RUN: &str = "run --lab netns --nodes 3 --time 3s --seed 1";
+const SHORT_RUN: &str = "run --target raft --lab netns --nodes 3 --time 3s --seed 1";
 
 /// Calls the program from a shell that has run `setup`.
 #[expect(
@@ -67,7 +67,7 @@ fn on_the_side_of_macos_kills_and_pauses_are_verified_with_a_low_soft_limit() {
     }
     let folder = tempdir().unwrap();
     let setup = "export TESTIMONY_AS_MACOS=1 && ulimit -Sn 40";
-    let line = "run --nodes 3 --time 5s --seed 1 --nemesis kill-one,pause-one";
+    let line = "run --target raft --nodes 3 --time 5s --seed 1 --nemesis kill-one,pause-one";
     let answer = after(setup, folder.path(), line).exits_with(0);
     assert!(
         !answer.stdout.contains("without effect"),
@@ -80,7 +80,7 @@ fn on_the_side_of_macos_kills_and_pauses_are_verified_with_a_low_soft_limit() {
 fn on_the_side_of_macos_the_labs_of_linux_are_refused_before_they_start() {
     let folder = tempdir().unwrap();
     for lab in ["virtual", "netns"] {
-        let line = format!("run --lab {lab} --time 1s --nemesis none");
+        let line = format!("run --target raft --lab {lab} --time 1s --nemesis none");
         after("export TESTIMONY_AS_MACOS=1", folder.path(), &line)
             .exits_with(4)
             .complains(&["lab needs Linux", "in a container"]);
@@ -91,9 +91,13 @@ fn on_the_side_of_macos_the_labs_of_linux_are_refused_before_they_start() {
 #[test]
 fn a_lab_that_runs_out_of_descriptors_neither_passes_nor_accuses() {
     let folder = tempdir().unwrap();
-    after("ulimit -n 90", folder.path(), "run --time 5s --seed 1")
-        .exits_with(4)
-        .complains(&["could not open or accept a connection", "ulimit -Hn"]);
+    after(
+        "ulimit -n 90",
+        folder.path(),
+        "run --target raft --time 5s --seed 1",
+    )
+    .exits_with(4)
+    .complains(&["could not open or accept a connection", "ulimit -Hn"]);
 }
 
 #[cfg(slow_tests)]
@@ -146,8 +150,8 @@ fn a_fault_that_is_named_or_stored_is_refused_before_anything_starts() {
     )
     .exits_with(0);
     for line in [
-        "run --lab netns --nemesis kill-one,halves",
-        "hunt --lab netns --nemesis halves",
+        "run --target raft --lab netns --nemesis kill-one,halves",
+        "hunt --target raft --lab netns --nemesis halves",
         "run stored/latest/plan.toml",
         "replay stored/latest",
     ] {
@@ -168,8 +172,8 @@ fn runs_in_shared_memory_outlast_their_namespaces() {
     };
     let folder = tempdir().unwrap();
     std::os::unix::fs::symlink(shared.path(), folder.path().join("link")).unwrap();
-    let line = "run --lab netns --nodes 1 --time 1s --nemesis none --seeds 2 --jobs 2 \
-                --out link/new/runs --junit link/ci/junit.xml";
+    let line = "run --target raft --lab netns --nodes 1 --time 1s --nemesis none --seeds 2 \
+                --jobs 2 --out link/new/runs --junit link/ci/junit.xml";
     typed(folder.path(), line).exits_with(0);
     assert!(shared.path().join("new/runs/latest/report.html").is_file());
     assert!(shared.path().join("ci/junit.xml").is_file());

@@ -10,7 +10,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::harness::{Harness, processes_in};
 use crate::program::{has_lab, wait_for};
 
-const IN_NAMESPACES: [&str; 4] = ["--lab", "netns", "--nodes", "3"];
+const IN_NAMESPACES: [&str; 6] = ["--target", "raft", "--lab", "netns", "--nodes", "3"];
 
 fn folder() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary folder")
@@ -157,7 +157,8 @@ mod slow {
         if !has_lab("netns") {
             return;
         }
-        let mut plan = "version = 1\nlab = \"netns\"\nnodes = 3\ntime = \"40s\"\n".to_owned();
+        let mut plan = "version = 1\ntarget = 'raft'\nlab = 'netns'\n".to_owned();
+        plan += "nodes = 3\ntime = '40s'\n";
         // A busy machine may take its time.
         plan += "start_wait = \"15s\"\nverify_timeout = \"15s\"\n";
         for ((kind, fault), number) in FAULTS.iter().zip(0..) {

@@ -115,9 +115,11 @@ fn the_text_and_the_json_of_a_pass_have_the_same_warnings() {
 fn a_warning_of_a_hunt_is_in_its_json_in_its_results_and_in_a_merge() {
     let folder = tempfile::tempdir().unwrap();
     let at = folder.path();
-    let hunt = "hunt --nodes 3 --time 2s --rate 30 --seeds 7..8 --earlier absent.json";
+    let ignored = "virtual.interleaving = 1";
+    file(at, "ignored.toml", [CALM, ignored].concat());
+    let hunt = "hunt ignored.toml --seeds 7..8";
     let warnings = object(at, hunt)["warnings"].take();
-    let first = warnings[0].as_str().expect("the hunt names no system");
+    let first = warnings[0].as_str().expect("the simulator ignores a key");
 
     let results: Value = serde_json::from_str(&text_of(at, "runs/results.json")).unwrap();
     assert_eq!(results["warnings"], warnings);

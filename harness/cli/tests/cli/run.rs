@@ -19,7 +19,7 @@ fn verdict(folder: &Path) -> Value {
 #[test]
 fn the_correct_cluster_passes_under_faults_and_leaves_everything_behind() {
     let folder = folder();
-    let words = "run --nodes 3 --time 6s --rate 50 --seed 7 --junit junit.xml";
+    let words = "run --target raft --nodes 3 --time 6s --rate 50 --seed 7 --junit junit.xml";
     let answer = typed(folder.path(), words).exits_with(0);
     assert!(
         answer.stderr.contains("seed 7"),
@@ -125,7 +125,8 @@ fn without_faults_a_run_is_not_broken() {
 #[test]
 fn a_harness_that_is_killed_leaves_no_process_and_a_readable_recording() {
     let folder = folder();
-    let mut harness = Harness::start(folder.path(), &["--seed", "9", "--nodes", "3"]);
+    let words = ["--target", "raft", "--seed", "9", "--nodes", "3"];
+    let mut harness = Harness::start(folder.path(), &words);
     wait_for("a recording of some length", || {
         let history = folder.path().join("runs/latest/history.jsonl");
         fs::metadata(history).is_ok_and(|file| file.len() > 20_000)
@@ -149,8 +150,8 @@ fn a_harness_that_is_killed_leaves_no_process_and_a_readable_recording() {
 #[test]
 fn an_interrupted_run_heals_judges_what_it_has_and_is_no_pass() {
     let folder = folder();
-    let words = ["--seeds", "11..13", "--rate", "50", "--junit", "junit.xml"];
-    let harness = Harness::start(folder.path(), &words);
+    let words = "--target raft --seeds 11..13 --rate 50 --junit junit.xml";
+    let harness = Harness::start(folder.path(), &Vec::from_iter(words.split(' ')));
     wait_for("an injection", || {
         let injections = folder.path().join("runs/latest/injections.jsonl");
         fs::metadata(injections).is_ok_and(|file| file.len() > 0)
@@ -178,7 +179,8 @@ mod slow {
     #[test]
     fn a_plan_is_run_again_as_it_was() {
         let folder = folder();
-        let words = "run --time 2s --rate 30 --seed 5 --nemesis kill-leader --nodes 3";
+        let words =
+            "run --target raft --time 2s --rate 30 --seed 5 --nemesis kill-leader --nodes 3";
         typed(folder.path(), words).exits_with(0);
         let plan = fs::read_to_string(folder.path().join("runs/latest/plan.toml")).unwrap();
         testimony(folder.path(), &["replay", "runs/latest"]).exits_with(0);

@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use crate::program::{Answer, command, file, testimony};
+use crate::program::{Answer, command, file, testimony, typed};
 
-const BUNDLED: &str = "the Raft that comes with Testimony";
 /// A run that is over at once.
 const BRIEF: [&str; 9] = [
     "run",
@@ -34,7 +33,6 @@ fn a_scenario_that_is_here_is_run_unless_something_else_is_typed() {
     file(folder.path(), "scenario.toml", scenario);
     let answer = brief(folder.path(), &[]).exits_with(0);
     assert!(answer.stdout.contains("PASS  quorum"), "{}", answer.stdout);
-    assert!(!answer.stderr.contains(BUNDLED), "{}", answer.stderr);
     answer.complains(&["using scenario.toml"]);
     let answer = brief(folder.path(), &["--target", "paxos", "--lab", "sim"]).exits_with(0);
     assert!(answer.stdout.contains("PASS  paxos"), "{}", answer.stdout);
@@ -52,31 +50,27 @@ fn a_scenario_that_is_here_is_run_unless_something_else_is_typed() {
     answer.complains(&["no lab called `sim`", "--target raft"]);
 }
 
-#[cfg(slow_tests)]
 #[test]
-fn where_nothing_names_a_system_the_first_line_alone_says_which_it_is() {
+fn a_command_that_names_no_system_is_refused() {
     let folder = folder();
-    let words = [
-        "simulate",
-        "--seeds",
-        "0..2",
-        "--time",
-        "2s",
-        "--nemesis",
-        "none",
-    ];
-    let answers = [
-        brief(folder.path(), &["--lab", "sim"]),
-        testimony(folder.path(), &words),
-    ];
-    for answer in answers {
-        let answer = answer.exits_with(0);
-        let mut lines = answer.stderr.lines();
-        assert!(lines.next().is_some_and(|line| line.contains(BUNDLED)));
-        assert!(lines.all(|line| !line.contains(BUNDLED)));
+    let at = folder.path();
+    file(at, "load.toml", "rate = 30");
+    for line in [
+        "run",
+        "run --dry-run",
+        "run --lab process",
+        "run load.toml",
+        "hunt",
+        "campaign --on slurm --shards 2 --print -- run --seeds 2",
+    ] {
+        typed(at, line).exits_with(2).complains(&[
+            "names a system",
+            "testimony init",
+            "--target raft",
+        ]);
     }
-    let named = brief(folder.path(), &["--lab", "sim", "--target", "raft"]).exits_with(0);
-    assert!(!named.stderr.contains(BUNDLED), "{}", named.stderr);
+    let simulated = brief(at, &["--lab", "sim"]).exits_with(0);
+    simulated.says(&["PASS raft", "next: testimony run --lab sim"]);
 }
 
 #[test]
@@ -134,11 +128,6 @@ fn github_is_told_of_every_run_within_what_it_shows() {
     assert!(
         errors[9].ends_with("::broken: seeds 9, 10, 11, 12"),
         "{errors:?}"
-    );
-    let last = answer.stderr.lines().last().expect("a last line");
-    assert!(
-        last.starts_with("::warning") && last.contains(BUNDLED),
-        "{last}"
     );
     let page = fs::read_to_string(page).expect("the page is text");
     assert!(page.len() <= 1 << 20 && page.contains("## ⚠️ Broken"));

@@ -159,7 +159,7 @@ fn a_cluster_that_was_not_tested_is_broken_and_an_unknown_target_is_refused() {
     testimony(folder.path(), &words)
         .exits_with(2)
         .complains(&["no-such-system", "raft"]);
-    let lies = ["run", "--nemesis", "lie", "--time", "2s"];
+    let lies = ["run", "--target=raft", "--nemesis", "lie", "--time", "2s"];
     testimony(folder.path(), &lies)
         .exits_with(2)
         .complains(&["process lab"]);

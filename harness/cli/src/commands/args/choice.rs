@@ -103,7 +103,7 @@ impl RunArguments {
 
 impl Choice<'_> {
     /// The scenario on the command line, or else `scenario.toml` if it exists and no option names
-    /// another system. `--lab` names no system, so the scenario then runs in that lab or is
+    /// another system. `--lab` does not set the scenario aside, which then runs in that lab or is
     /// refused.
     pub(crate) fn scenario(&self) -> Option<PathBuf> {
         if self.target.is_some() || self.bug.is_some() || !self.program.is_empty() {

@@ -15,7 +15,6 @@ use crate::campaign::review::Review;
 use crate::campaign::views::json::ListFormat;
 use crate::commands::args::HuntArguments;
 use crate::commands::terminal;
-use crate::running::scenario_file;
 use crate::search::hunt::findings::FirstFinding;
 use crate::search::hunt::setup::HuntSetup;
 use crate::search::hunt::{self, FinishedHunt};
@@ -64,7 +63,7 @@ pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u
         return start_again_in(&fallback);
     }
 
-    let outcome = print_results(arguments, &setup, &finished, &mut output);
+    let outcome = print_results(arguments, &finished, &mut output);
     Ok(outcome.exit_code())
 }
 
@@ -101,7 +100,6 @@ fn print_finding(arguments: &HuntArguments, finding: &FirstFinding) {
 /// Prints the summary of a finished hunt, as text or as JSON.
 fn print_results(
     arguments: &HuntArguments,
-    setup: &HuntSetup<'_>,
     finished: &FinishedHunt,
     output: &mut Output,
 ) -> RunOutcome {
@@ -109,9 +107,6 @@ fn print_results(
     // If there was a finding, the files for CI were written when it was reported.
     if finished.first.is_none() {
         write_for_ci(output, &review, None);
-    }
-    if !setup.has_user_chosen_system {
-        output.annotate_warning(scenario_file::BUNDLED);
     }
 
     let lists = match arguments.shard {

@@ -184,13 +184,6 @@ impl Output {
         terminal::objects(self.objects.drain(..).map(|run| run.answer).collect());
     }
 
-    /// Makes an annotation of a warning that the log has already, if this is a job on GitHub.
-    pub(crate) fn annotate_warning(&self, warning: &str) {
-        if self.step.is_some() {
-            command(&github::warning(warning));
-        }
-    }
-
     /// Writes the JUnit file with an extra broken case for the remaining runs. If this process is
     /// killed, the file must not say that all passed.
     fn write_junit_so_far(&self) -> Result<(), Failure> {

@@ -47,30 +47,24 @@ const TIME_SAMPLED: Duration = Duration::from_secs(60);
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let mut output = Output::new("run", arguments)?;
     let scenario = arguments.choice().scenario();
-    let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?);
-    let is_named = draft.as_ref().map_or(true, scenario_file::names_a_system);
-    if !is_named {
-        console::warn(scenario_file::BUNDLED);
-    }
     arguments.choice().remark();
+    let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
+    scenario_file::require_system(&draft)?;
     arguments.warn_of_time_limit();
-    let outcome = sweep(
+    sweep(
         arguments,
-        &draft?,
+        &draft,
         scenario.as_deref(),
         &mut output,
         next_test::after_pass,
-    )?;
-    if !is_named {
-        output.annotate_warning(scenario_file::BUNDLED);
-    }
-    Ok(outcome)
+    )
 }
 
 /// One of the command's plans, for finding mistakes before a campaign is submitted.
 pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
     let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
+    scenario_file::require_system(&draft)?;
     plan(arguments, &draft, scenario.as_deref(), RunId::default())
 }
 

@@ -32,9 +32,6 @@ use crate::shell::{console, interrupts, limits};
 pub(crate) fn run(arguments: &SimulateArguments) -> Result<RunOutcome, Failure> {
     arguments.choice().remark();
     let draft = draft(arguments)?;
-    if !scenario_file::names_a_system(&draft) {
-        console::warn(scenario_file::BUNDLED);
-    }
 
     let target = simulated(&planning::targets::target_name(&draft))?;
     let scenario = arguments.choice().scenario();

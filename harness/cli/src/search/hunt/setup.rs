@@ -20,9 +20,8 @@ use crate::campaign::schedule::shard::Shard;
 use crate::campaign::subject::Variety;
 use crate::campaign::views::files::ResultFiles;
 use crate::files::runs::{Runs, Storage};
-use crate::running::planning::Overrides;
+use crate::running::planning::{self, Overrides};
 use crate::running::runner::Runner;
-use crate::running::{planning, scenario_file};
 use crate::shell::console;
 use crate::shell::failure::Failure;
 use crate::shell::limits::Limits;
@@ -95,7 +94,6 @@ pub(crate) struct HuntSetup<'a> {
     /// The first seed, if the command line or the scenario gives one.
     pub(crate) first_seed: Option<u64>,
     pub(crate) scenario: Option<PathBuf>,
-    pub(crate) has_user_chosen_system: bool,
     /// Whether the hunt also makes some runs in real time, as it does when it chose the virtual lab
     /// itself.
     pub(crate) adds_real_time_runs: bool,
@@ -138,7 +136,6 @@ impl<'a> HuntSetup<'a> {
         // Resolve the unvaried plan first, so that a mistake in the file is reported with its line.
         let resolved = planning::resolved(draft.clone(), &target, scenario_path.as_deref())?;
         let base_plan = planning::overridden(resolved, options.overrides)?;
-        let has_user_chosen_system = scenario_file::names_a_system(&draft);
 
         // Keep all variations in the base plan's test environment (lab).
         draft.lab = Some(base_plan.lab.clone());
@@ -159,7 +156,6 @@ impl<'a> HuntSetup<'a> {
             draft,
             first_seed,
             scenario: scenario_path,
-            has_user_chosen_system,
 
             // The caller fills these in once it has settled on a lab.
             adds_real_time_runs: false,
@@ -178,9 +174,6 @@ impl<'a> HuntSetup<'a> {
     }
 
     pub(crate) fn announce(&self) {
-        if !self.has_user_chosen_system {
-            console::warn(scenario_file::BUNDLED);
-        }
         for sentence in &self.unused_keys {
             console::warn(sentence);
         }

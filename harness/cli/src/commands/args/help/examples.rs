@@ -1,7 +1,7 @@
 //! The examples at the end of `--help`. A test parses each of them.
 
 pub(crate) const PROGRAM: &str = "Examples:
-  testimony run                           # test the bundled Raft cluster
+  testimony run --target raft             # test the bundled Raft cluster
   testimony run --bug local-reads --open  # find a planted bug, and open the report
   testimony check history.jsonl           # check a recorded history
   testimony init                          # write a scenario for your own system
@@ -14,7 +14,7 @@ pub(crate) const RUN: &str = "Examples:
   testimony run --target raft --time 10s
   testimony run scenario.toml --seeds 20 --jobs 4 --junit junit.xml
   testimony run --target etcd --nemesis kill-leader,halves
-  testimony run --lab virtual --interleavings 0..50
+  testimony run scenario.toml --lab virtual --interleavings 0..50
   testimony run --lab maelstrom -- ./node.py
 
 More: testimony manual report, labs, faults, workloads or scenario-keys";

@@ -42,6 +42,7 @@ impl<'a> LabChoice<'a> {
             ..arguments.draft()?
         };
         let mut draft = scenario_file::over(scenario.as_deref(), command_line_settings)?;
+        scenario_file::require_system(&draft)?;
         infer_target_from_bug(&mut draft);
 
         Ok(LabChoice {
