@@ -99,7 +99,11 @@ impl Regressions<'_> {
     fn try_one(&self, file: &Path) -> Result<Option<RunResult>, Failure> {
         let regression = Regression::read(file).map_err(Failure::usage)?;
         let name = file.display();
+        let renaming = self.renaming_since(&regression.plan);
         let Some(today) = self.plan_for_today(regression.plan)? else {
+            if let Some(renaming) = renaming {
+                return Err(Failure::usage(anyhow!(renaming)));
+            }
             console::progress(&format!("{name} is about another system, and is left out"));
             return Ok(None);
         };
@@ -143,6 +147,22 @@ impl Regressions<'_> {
         console::progress(&format!("{name} has passed"));
         remarks.lines().for_each(console::tell);
         Ok(None)
+    }
+
+    /// Says how the command's scenario has changed which system it names, if `stored` was made from
+    /// it. The command still owes that regression, while an option may well name another system.
+    fn renaming_since(&self, stored: &RunSpec) -> Option<String> {
+        let then = stored.keys().origin.as_ref()?;
+        let now = self.usual.keys().origin.as_ref()?;
+        if then.scenario != now.scenario {
+            return None;
+        }
+        let mut keys = ["name", "target", "mode", "bug", "external.nodes"].into_iter();
+        let key = keys.find(|key| then.hashes.get(*key) != now.hashes.get(*key))?;
+        Some(format!(
+            "it was kept for {}, whose `{key}` has changed since, and needs the same change",
+            now.scenario
+        ))
     }
 
     fn repetition<'p>(&'p self, plan: &'p RunSpec, needs: RunsWith) -> Repetition<'p> {

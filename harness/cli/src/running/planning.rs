@@ -8,9 +8,9 @@ pub(crate) mod today;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::Context;
+use anyhow::{Context, anyhow};
 use testimony_engine::plan::ServerProgram;
-use testimony_engine::{Draft, Plan, RunSpec, TargetInfo};
+use testimony_engine::{Draft, NemesisDraft, Plan, RunSpec, TargetInfo};
 
 use crate::shell::console;
 use crate::shell::failure::{Failure, placed};
@@ -45,6 +45,29 @@ pub(crate) fn resolved(
         };
         Failure::usage_with_hint(error, hint.as_deref())
     })
+}
+
+/// Refuses a command that could never have a fault, unless its `draft` asks for none. `plan` is any
+/// of its plans.
+pub(crate) fn require_faults(
+    draft: &Draft,
+    plan: &RunSpec,
+    info: &TargetInfo,
+) -> Result<(), Failure> {
+    let is_waived =
+        draft.injections.is_some() || draft.nemesis.as_ref().is_some_and(NemesisDraft::is_none);
+    if is_waived || !info.faults.is_empty() || plan.fault_kinds().next().is_some() {
+        return Ok(());
+    }
+    let hint = "declare one in [system.faults], or set `nemesis` to none to test without faults";
+    Err(Failure::usage_with_hint(
+        anyhow!(
+            "the {} lab has no fault for {}",
+            plan.lab,
+            plan.system_name()
+        ),
+        Some(hint),
+    ))
 }
 
 /// Applies the command-line options `--set` and `--program` to a plan.

@@ -107,7 +107,7 @@ fn a_cluster_without_faults_is_found_as_well_and_the_report_says_so() {
     let (_, system) = after.split_once("\n\n").unwrap();
     fs::write(&path, format!("{before}{system}")).unwrap();
     let words = ["run", SCENARIO, "--time", "8s", "--seed", "5", "--verbose"];
-    let answer = testimony(folder, &words).exits_with(1);
+    let answer = testimony(folder, &[&words[..], &["--nemesis=none"]].concat()).exits_with(1);
     assert!(answer.stdout.contains("none planned"), "{}", answer.stdout);
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, Plan, RunSpec};
+use testimony_engine::{Draft, NemesisDraft, Plan, PlanError, RunSpec};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
@@ -29,7 +29,7 @@ use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::machine::{self, Draws};
 use crate::running::planning::targets::info;
-use crate::running::planning::{overridden, resolved, warn_of_unused_keys};
+use crate::running::planning::{overridden, require_faults, resolved, warn_of_unused_keys};
 use crate::running::runner::Runner;
 use crate::running::scenario_file;
 use crate::shell::console::warnings::{self, Warning};
@@ -38,8 +38,8 @@ use crate::shell::{chance, console};
 
 /// The hint that is printed after a single passing run.
 const ONE_SEED: &str = "one pass says little, since rare bugs need more runs";
-/// How many seeds are planned, and for how long a run at most, to learn which kinds of faults a
-/// scenario can draw.
+/// How many seeds are planned, and for how long a run at most, to learn which faults a scenario can
+/// draw.
 const SEEDS_SAMPLED: u64 = 100;
 const TIME_SAMPLED: Duration = Duration::from_secs(60);
 
@@ -65,7 +65,8 @@ pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
     let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
     scenario_file::require_system(&draft)?;
-    plan(arguments, &draft, scenario.as_deref(), RunId::default())
+    let seeds = seeds(arguments, &draft);
+    Ok(SeedPlanner::new(arguments, &draft, scenario.as_deref(), &seeds)?.first_plan)
 }
 
 /// Runs a test once for each requested random seed, and prints the results.
@@ -82,7 +83,7 @@ pub(crate) fn sweep(
     // Plan the first run now, so that mistakes in the configuration show before anything starts.
     let config = fit_to_this_machine(config)?;
     let seeds = seeds(arguments, &config);
-    let planner = SeedPlanner::new(arguments, &config, scenario_path, seeds.first)?;
+    let planner = SeedPlanner::new(arguments, &config, scenario_path, &seeds)?;
     let first_plan = &planner.first_plan;
     warn_of_unused_keys(first_plan, &config);
 
@@ -119,8 +120,8 @@ pub(crate) fn sweep(
     conclude(arguments, &batch, error, next_command, output)
 }
 
-/// Makes the plan of each run. It caches the first one, so that a single run does not print the
-/// warnings of planning twice.
+/// Makes the plan of each run. It caches the first one in which a fault fits, so that a single run
+/// does not print the warnings of planning twice.
 struct SeedPlanner<'a> {
     arguments: &'a RunArguments,
     draft: &'a Draft,
@@ -134,13 +135,18 @@ impl<'a> SeedPlanner<'a> {
         arguments: &'a RunArguments,
         draft: &'a Draft,
         scenario: Option<&'a Path>,
-        first_seed: u64,
+        seeds: &Seeds,
     ) -> Result<Self, Failure> {
+        // The command owes some fault, and not one in each seed.
+        let count = seeds.count.unwrap_or(1).min(SEEDS_SAMPLED);
+        let mut candidates = (0..count).map(|number| seeds.first.wrapping_add(number));
+        let with_room = candidates.find(|seed| !lacks_room_for_faults(draft, *seed));
         let first_id = RunId {
-            seed: first_seed,
+            seed: with_room.unwrap_or(seeds.first),
             ..RunId::default()
         };
         let first_plan = plan(arguments, draft, scenario, first_id)?;
+        require_faults(draft, &first_plan, &info(draft)?)?;
         Ok(SeedPlanner {
             arguments,
             draft,
@@ -154,8 +160,32 @@ impl<'a> SeedPlanner<'a> {
         if id == self.first_id {
             return Ok(self.first_plan.clone());
         }
-        plan(self.arguments, self.draft, self.scenario, id)
+        if !lacks_room_for_faults(self.draft, id.seed) {
+            return plan(self.arguments, self.draft, self.scenario, id);
+        }
+
+        console::tell(&format!("no fault fits into {id}, so it runs without any"));
+        let calm = Draft {
+            // The faults that this run lacks may have chosen the lab.
+            lab: Some(self.first_plan.lab.clone()),
+            nemesis: Some(NemesisDraft::only([])),
+            ..self.draft.clone()
+        };
+        plan(self.arguments, &calm, self.scenario, id)
     }
+}
+
+/// Whether the seed draws only faults that are too long for the run, or too large for its cluster.
+fn lacks_room_for_faults(draft: &Draft, seed: u64) -> bool {
+    let Ok(info) = info(draft) else { return false };
+    let seeded = Draft {
+        seed: Some(seed),
+        ..draft.clone()
+    };
+    matches!(
+        Plan::resolve(seeded, &info),
+        Err(PlanError::NoFaultFits { .. })
+    )
 }
 
 /// Adapts a copy of `draft` to what this machine supports.

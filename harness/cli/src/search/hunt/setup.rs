@@ -136,6 +136,7 @@ impl<'a> HuntSetup<'a> {
         // Resolve the unvaried plan first, so that a mistake in the file is reported with its line.
         let resolved = planning::resolved(draft.clone(), &target, scenario_path.as_deref())?;
         let base_plan = planning::overridden(resolved, options.overrides)?;
+        planning::require_faults(&draft, &base_plan, &target)?;
 
         // Keep all variations in the base plan's test environment (lab).
         draft.lab = Some(base_plan.lab.clone());

@@ -192,7 +192,8 @@ fn a_password_in_an_address_and_a_client_programs_error_stay_out_of_the_run() {
     let address = node.local_addr().expect("an address");
     let scenario = format!(
         "lab = 'external'\nexternal.nodes.n1 = 'http://me:zq7%40pass@{address}'\n\
-         system.client.command = 'echo $N1_PASSWORD >&2; echo no $N1_PASSWORD; read line'"
+         system.client.command = 'echo $N1_PASSWORD >&2; echo no $N1_PASSWORD; read line'\n\
+         nemesis = 'none'"
     );
     file(folder, "scenario.toml", &scenario);
     with_secrets(folder, &["run"])
