@@ -4,6 +4,7 @@ pub(crate) mod activity;
 pub(crate) mod cause;
 pub(crate) mod circumstances;
 pub(crate) mod counts;
+pub(crate) mod debts;
 pub(crate) mod hunt_facts;
 pub(crate) mod kinds;
 pub(crate) mod record;
@@ -21,6 +22,7 @@ use activity::Activity;
 use cause::Cause;
 use circumstances::CircumstanceCounts;
 use counts::Counts;
+use debts::Debts;
 use hunt_facts::HuntFacts;
 use kinds::RunsByKind;
 
@@ -53,7 +55,11 @@ pub(crate) struct Account {
     /// The runs that `hunt.known` covers, grouped by cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) known_causes: Vec<Cause>,
-    /// Whether the hunt may use faults, but all its runs so far were planned without any.
+    /// `None` unless the runs are those of a hunt or a Rust test, of 0.1.7 or later.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) debts: Option<Debts>,
+    /// What earlier releases have in place of `debts`: whether the hunt may use faults, but all its
+    /// runs were planned without any.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) lacks_faults: bool,
     /// The outcomes of the first runs that a hunt makes before its seeds. The failed ones are also
@@ -172,6 +178,9 @@ impl Account {
             self.further_signatures
                 .entry(signature.clone())
                 .or_insert(*runs);
+        }
+        if let (Some(own), Some(theirs)) = (&mut self.debts, &other.debts) {
+            own.add(theirs);
         }
         self.kinds.adopt_findings(&other.kinds);
         self.warnings.add_all(&other.warnings);

@@ -20,7 +20,6 @@ use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
 use crate::campaign::account::cause::Cause;
-use crate::campaign::decision::FORGIVEN_SHARE;
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::results::Results;
 use crate::campaign::run_result::RunResult;
@@ -42,9 +41,10 @@ use crate::shell::limits::Limits;
 use occurrences::{Occurrences, RunsWith};
 use race_search::RaceSearch;
 
-/// How many runs may test nothing before the repetition gives up, in addition to the share that a
-/// hunt tolerates.
+/// How many runs may test nothing before the repetition gives up.
 const UNTESTED_SPARE: u64 = 3;
+/// Beyond those, one run in this many may test nothing.
+const UNTESTED_SHARE: u64 = 5;
 /// One run in this many has the plan's whole length, even if the others end early.
 const WHOLE_RUNS_APART: u64 = 4;
 /// While needed occurrences are missing, the passes may grow to this multiple, plus the spare ones.
@@ -496,7 +496,7 @@ impl RerunResults {
 
     /// Whether so many runs have tested nothing that the repetition should give up.
     pub(crate) fn is_hopeless(&self) -> bool {
-        self.untested > UNTESTED_SPARE + self.made / FORGIVEN_SHARE
+        self.untested > UNTESTED_SPARE + self.made / UNTESTED_SHARE
     }
 }
 

@@ -4,6 +4,7 @@ mod counting;
 mod file;
 mod known;
 mod older_kinds;
+mod owing;
 mod sums;
 
 use std::collections::BTreeMap;
@@ -72,28 +73,25 @@ impl Results {
         self.accounts.first_mut().expect("`new` has made one")
     }
 
+    /// Whether these results stand for the whole campaign, and not for a single shard of several.
+    fn has_all_shards(&self) -> bool {
+        self.is_whole || self.accounts.iter().all(|account| account.part.of == 1)
+    }
+
     /// The reasons why a hunt covered too little to pass. Empty for a single shard of several,
     /// which does not see the whole coverage.
     pub(crate) fn gaps(&self) -> Vec<String> {
-        let is_whole = self.is_whole || self.accounts.iter().all(|account| account.part.of == 1);
-        if is_whole && self.subject.variety() == Variety::Drawn {
-            self.coverage()
-                .gaps()
-                .into_iter()
-                .chain(self.hidden_by_known())
-                .chain(self.lack_of_faults())
-                .collect()
-        } else {
-            Vec::new()
-        }
+        let mut gaps = self.gaps_in_coverage();
+        gaps.extend(self.unpaid_in_words());
+        gaps
     }
 
-    /// A reason against a pass, if a short hunt has run only seeds without faults.
-    fn lack_of_faults(&self) -> Option<String> {
-        let accounts = || self.accounts.iter();
-        let had_none = accounts().any(|account| account.lacks_faults)
-            && accounts().all(|account| account.lacks_faults || account.runs == 0);
-        had_none.then(|| "no run had a fault; hunt with more seeds or more time".to_owned())
+    fn gaps_in_coverage(&self) -> Vec<String> {
+        if !self.has_all_shards() || self.subject.variety() == Variety::Seeds {
+            return Vec::new();
+        }
+        let gaps = self.coverage().gaps().into_iter();
+        gaps.chain(self.hidden_by_known()).collect()
     }
 
     /// Adds a violation to `findings`. Of two entries for the same run, the one with a recording is
@@ -177,15 +175,15 @@ impl Results {
     /// The decision on all runs together. Runs that are missing are never a pass.
     pub(crate) fn ruling(&self) -> Ruling {
         let open = self.open_runs();
+        let thin = self.count(RunOutcome::Broken).saturating_sub(open);
         Ruling::of(RunCounts {
             passed: self.count(RunOutcome::Pass),
-            first_passed: self.first_runs_that(true),
             violations: self.count(RunOutcome::Violation),
             undecided: self.count(RunOutcome::Undecided),
             open,
-            thin: self.count(RunOutcome::Broken).saturating_sub(open),
-            lacks_runs: !self.missing().is_empty(),
-            forgives: self.subject.variety() == Variety::Drawn,
+            thin: self.decisive_of(thin),
+            lacks_runs: !self.missing_runs().is_empty() || !self.gaps_in_coverage().is_empty(),
+            unpaid: self.unpaid().len() as u64,
         })
     }
 
@@ -197,6 +195,10 @@ impl Results {
 
     /// Lists the reasons why these results are incomplete, such as an absent or unfinished shard.
     pub(crate) fn missing(&self) -> Vec<String> {
+        [self.missing_runs(), self.gaps()].concat()
+    }
+
+    fn missing_runs(&self) -> Vec<String> {
         let mut reasons = Vec::new();
         if self.is_whole {
             for siblings in self.accounts.chunk_by(|a, b| a.part.is_sibling_of(b.part)) {
@@ -206,7 +208,6 @@ impl Results {
 
         let unfinished = self.accounts.iter().filter(|account| !account.finished);
         reasons.extend(unfinished.map(describe_unfinished_shard));
-        reasons.extend(self.gaps());
         reasons.extend(self.doubts.iter().map(|doubt| doubt.why.clone()));
         reasons
     }
@@ -261,26 +262,75 @@ fn absence(any: Part, before: u64, last: u64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use testimony_engine::FaultKind;
+    use testimony_engine::hunt::Debt;
+
     use super::*;
+    use crate::campaign::account::cause::Cause;
+    use crate::campaign::account::debts::Debts;
     use crate::campaign::subject::Method;
 
+    /// A finished shard of two, with these numbers of passes and thin runs.
+    fn shard(part: u64, passed: u64, thin: u64) -> Account {
+        let part = Part {
+            first: 0,
+            end: 20,
+            of: 2,
+            part,
+        };
+        let mut account = Account {
+            runs: passed + thin,
+            passed,
+            finished: true,
+            ..Account::new(part, Some(passed + thin))
+        };
+        for _ in 0..thin {
+            account.note(Cause::of(RunOutcome::Broken, None, Found::default()));
+        }
+        account
+    }
+
+    fn hunt(accounts: &[Account]) -> Results {
+        let mut results = Results {
+            accounts: accounts.to_vec(),
+            is_whole: accounts.len() > 1,
+            ..Results::default()
+        };
+        results.subject.method = Method::Hunt;
+        results
+    }
+
     #[test]
-    fn merged_shards_of_a_hunt_pass_only_if_one_had_a_fault() {
-        let shard = |runs, lacks_faults| Account {
-            runs,
-            lacks_faults,
-            ..Account::new(Seeds::of(&(0..2), None).part(), None)
+    fn shards_pay_their_debts_together_and_thin_runs_count_for_nothing() {
+        let weighted = Debt::Fault(FaultKind::KillAll);
+        let paying = |part, paid: &Debt| Account {
+            debts: Some(Debts {
+                owed: [Debt::SomeFault, weighted.clone()].into(),
+                paid: [paid.clone()].into(),
+            }),
+            ..shard(part, 1, 9)
         };
-        let has_gap = |accounts| {
-            let mut merged = Results {
-                accounts,
-                is_whole: true,
-                ..Results::default()
-            };
-            merged.subject.method = Method::Hunt;
-            !merged.gaps().is_empty()
+        let first = paying(1, &Debt::SomeFault);
+        assert_eq!(hunt(std::slice::from_ref(&first)).ruling(), Ruling::Pass);
+        let paid = hunt(&[first.clone(), paying(2, &weighted)]);
+        assert_eq!(paid.ruling(), Ruling::Pass);
+
+        let owing = hunt(&[first, paying(2, &Debt::SomeFault)]);
+        assert_eq!(owing.ruling(), Ruling::Owing);
+        assert!(owing.missing()[0].starts_with("no judged run had `kill-all`;"));
+    }
+
+    #[test]
+    fn the_shards_of_an_older_release_keep_their_outcome() {
+        let with_thin = |thin| hunt(&[shard(1, 10, 0), shard(2, 10 - thin, thin)]);
+        assert_eq!(with_thin(4).ruling(), Ruling::Pass);
+        assert_eq!(with_thin(5).ruling(), Ruling::Thin);
+
+        let calm = |part| Account {
+            lacks_faults: true,
+            ..shard(part, 1, 0)
         };
-        assert!(has_gap(vec![shard(1, true), shard(0, false)]));
-        assert!(!has_gap(vec![shard(1, true), shard(1, false)]));
+        assert_eq!(hunt(&[calm(1), shard(2, 0, 0)]).ruling(), Ruling::Owing);
+        assert_eq!(hunt(&[calm(1), shard(2, 1, 0)]).ruling(), Ruling::Pass);
     }
 }

@@ -16,6 +16,7 @@ use testimony_sim::{SimOptions, SimRun, Simulator};
 use crate::campaign::account::activity::Activity;
 use crate::campaign::account::cause::KnownAs;
 use crate::campaign::account::circumstances::Circumstances;
+use crate::campaign::account::debts::Debts;
 use crate::campaign::account::kinds::RunKind;
 use crate::campaign::decision::repeats::Settlement;
 use crate::campaign::schedule::RunId;
@@ -81,6 +82,9 @@ pub(crate) struct RunResult {
     /// How long the cluster took to replace a leader that was cut off.
     pub(crate) failover: Option<Duration>,
     pub(crate) is_interrupted: bool,
+    /// Whether the run's own clock had stopped when its worker was told to end at once.
+    #[serde(skip)]
+    pub(crate) has_stood_still: bool,
     /// Whether the run aborted because the system does not store values of the plan's `value_size`.
     pub(crate) refuses_value_size: bool,
     /// The system calls that the lab refused, because a power loss could not follow them.
@@ -135,6 +139,7 @@ impl RunResult {
             // The run was not stopped on purpose, by a time limit or by Ctrl-C.
             is_unfinished: false,
             is_interrupted: false,
+            has_stood_still: false,
             // No specific problem at startup is known.
             refuses_value_size: false,
             refused_calls: Vec::new(),
@@ -213,6 +218,27 @@ impl RunResult {
     /// Whether the run passed or has a finding.
     pub(crate) fn is_judged(&self) -> bool {
         matches!(self.outcome, RunOutcome::Pass | RunOutcome::Violation)
+    }
+
+    /// Whether the run came to its end without a symptom, but tested too little.
+    pub(crate) fn is_thin(&self) -> bool {
+        let has_ended = !self.is_interrupted && !self.is_unfinished && self.settlement.is_none();
+        has_ended && self.outcome == RunOutcome::Broken && self.proofs.open.is_none()
+    }
+
+    /// Marks the debts as paid that this run has had, if it is the judged run of a hunt's seed. The
+    /// first runs have too few faults to test anything.
+    pub(crate) fn pay(&self, debts: &mut Debts) {
+        let Some(drawn) = &self.drawn else { return };
+        if !self.is_judged() || self.id.first_run.is_some() {
+            return;
+        }
+        let faults = &drawn.circumstances.faults;
+        let had = debts
+            .owed
+            .iter()
+            .filter(|debt| debt.is_in(&drawn.settings, faults));
+        debts.paid.extend(had.cloned());
     }
 
     pub(crate) fn workload(&self) -> Option<&'static str> {

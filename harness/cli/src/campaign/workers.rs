@@ -67,6 +67,9 @@ pub(crate) const GRACE: Duration = Duration::from_secs(60);
 const HEALING_TIME: Duration = Duration::from_secs(20);
 /// How long a run that was told to end may take before it is killed.
 const KILL_AFTER: Duration = Duration::from_secs(30);
+/// A run has stopped advancing if one second of its own time has taken this many real ones. The
+/// nodes of async-raft can exchange messages in a loop, and a virtual second then takes minutes.
+const STANDSTILL_SECONDS: f64 = 30.0;
 
 impl StopRequest {
     /// The current request for a run in `lab` that has to end when `watch` reaches `end`.
@@ -211,10 +214,16 @@ impl<'a> Workers<'a> {
 
         // Run the child, and meanwhile show its warnings and its progress to the user.
         let mut warnings = Warnings::in_file(folder.join(STDERR));
-        let _progress_guard = activity::WatchedFile::on(&folder.join(ACTIVITY));
-        let mut forward_warnings = || print_new_warnings(&mut warnings);
-        let status = wait_for(command.spawn()?, stop_request, &mut forward_warnings)?;
-        let result = read_worker_result(folder, status)?;
+        let mut progress = activity::WatchedFile::on(&folder.join(ACTIVITY));
+        let mut has_stood_still = false;
+        let status = wait_for(command.spawn()?, stop_request, &mut || {
+            print_new_warnings(&mut warnings);
+            let is_still = progress.measure_standstill() >= STANDSTILL_SECONDS;
+            has_stood_still |= is_still && stop_request() >= StopRequest::EndAtOnce;
+        })?;
+        let mut result = read_worker_result(folder, status)
+            .or_else(|failure| result_of_broken_run(id, failure))?;
+        result.has_stood_still = has_stood_still;
 
         // Prune old recordings here, because the child leaves that to its parent.
         if let Some(recording) = result.folder() {

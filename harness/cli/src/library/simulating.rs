@@ -233,6 +233,7 @@ impl TestEnvironment {
                 Variety::Drawn | Variety::Seeds => Shrinking::Never,
             },
             no_regressions: variable(SEED).is_some(),
+            is_replay: variable(SEED).is_some(),
             no_audit: false,
             jobs: None,
             shard: None,

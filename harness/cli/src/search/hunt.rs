@@ -21,6 +21,7 @@ use testimony_engine::span;
 use testimony_report::{RunOutcome, counted};
 
 use crate::answer::NextStep;
+use crate::campaign::account::debts::Debts;
 use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::merging::earlier::EarlierHunts;
 use crate::campaign::regressions::Regressions;
@@ -150,9 +151,16 @@ impl Hunter {
         let mut sweep = Sweep::new(subject, seeds, jobs(setup)?, stop, files);
         sweep.listen_for_interrupts();
 
+        let debts = if options.is_replay {
+            Debts::default()
+        } else {
+            setup.debts()
+        };
+
         // Write the files at once, so that a killed hunt leaves none of an earlier pass.
         sweep.amend(|results| {
             results.own().hunt = Some(facts(setup));
+            results.own().debts = Some(debts);
             if let Some(earlier) = earlier {
                 earlier.add_to(results);
             }

@@ -64,3 +64,32 @@ fn a_seed_in_which_no_fault_fits_does_not_end_the_others() {
         assert_eq!(text_of(at, "junit.xml").matches("<testcase").count(), 2);
     }
 }
+
+#[test]
+fn a_hunt_draws_its_debts_first_and_does_not_pass_without_them() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let debts = "nemesis.weights = { kill-all = 1, pause-leader = 1 }
+        hunt = { failover = '250ms', settings.snapshot-every = ['7', '8', '20..30'] }";
+    file(at, "scenario.toml", [BRIEF, debts].concat());
+    typed(at, "hunt --seeds 40..41")
+        .exits_with(4)
+        .says(&["no judged run had", "`snapshot-every = "]);
+
+    // Neither shard has enough runs for the three values.
+    for shard in 1..=2 {
+        typed(at, &format!("hunt --seeds 40..44 --shard {shard}/2")).exits_with(0);
+    }
+    typed(at, "merge runs --out merged").exits_with(0);
+}
+
+#[test]
+fn a_thin_seed_is_repeated_for_longer_while_a_fault_is_owed() {
+    let folder = tempfile::tempdir().unwrap();
+    let scenario = "target = 'raft'\nnodes = 3\nwarm_up = '500ms'\ntime = '2s'\nrate = 3
+        nemesis = 'pause-one'\nhunt.failover = '250ms'";
+    file(folder.path(), "scenario.toml", scenario);
+    typed(folder.path(), "hunt --seeds 2..3 --verbose")
+        .exits_with(0)
+        .says(&["gave way to a longer run"]);
+}

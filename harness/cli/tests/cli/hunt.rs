@@ -240,7 +240,7 @@ mod slow {
             );
             typed(folder.path(), "hunt --lab virtual --seeds 17..18")
                 .exits_with(4)
-                .says(&["no run had a fault"]);
+                .says(&["no judged run had a fault"]);
             assert_eq!(
                 json(&text_of(folder.path(), "runs/results.json"))["passed"],
                 1

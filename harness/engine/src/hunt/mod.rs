@@ -35,6 +35,7 @@ use bounds::repertoire::Repertoire;
 use deck::Dealer;
 use load::Load;
 use run::Run;
+use settings::debts::Wishes;
 
 pub use crate::recording::log_kinds::LogKinds;
 pub use crate::recording::served::Served;
@@ -43,6 +44,8 @@ pub use load::pace_in;
 #[doc(hidden)]
 pub use recipe::Length;
 pub use settings::Promises;
+#[doc(hidden)]
+pub use settings::debts::Debt;
 pub use style::Style;
 
 /// The time to replace a leader that is assumed where none can be measured.
@@ -59,6 +62,7 @@ pub struct Hunt {
     /// three nodes, each vote counts.
     small_cluster_nodes: u32,
     keys: HuntKeys,
+    wishes: Wishes,
     /// The entries of `hunt.known` that are only a pattern.
     known_patterns: Vec<LinePattern>,
     load: Load,
@@ -87,6 +91,7 @@ impl Hunt {
         let mut scenario = Scenario::from_draft(scenario);
         scenario.register_custom_faults_and_workload(&mut target);
         let mut hunt_config = take_hunt_section(&mut scenario)?;
+        let wishes = Wishes::new(&scenario, &hunt_config);
 
         // Plan one run without variations, to learn the defaults. Any fixed seed will do.
         scenario.draft.seed = Some(0);
@@ -105,6 +110,7 @@ impl Hunt {
         let hunt = Hunt {
             known_patterns: patterns_of_known_findings(&hunt_config),
             small_cluster_nodes,
+            wishes,
             load: Load::new(&scenario, &target, &baseline),
             bounds: Bounds::new(&scenario.draft, &allowed_faults),
             repertoire: allowed_faults,

@@ -4,11 +4,12 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::deck::Dealer;
-use super::dimensions::{Kinds, Overlap, UpdateCount};
+use super::dimensions::{Dimensions, Kinds, Overlap, UpdateCount};
 use super::openings::{OPENINGS, Opening, Sizes, Timing, WITHOUT_TRIGGERS};
 use super::recipe::{CallMix, Length, RunRecipe, StrikeAt, TIME_MAX};
 use super::{Hunt, failover};
 use crate::chance::Chance;
+use crate::fault::FaultKind;
 use crate::plan::draft::NemesisDraft;
 use crate::plan::{PlanError, Scenario};
 use crate::trigger::Strike;
@@ -41,12 +42,23 @@ pub(super) struct Run<'a> {
     pub(super) nodes: u32,
     /// The length of the run's fault phase.
     pub(super) time: Duration,
+    /// The weighted fault that is the run's only kind, if it is dealt one.
+    pub(super) weighted_fault: Option<FaultKind>,
 }
 
 impl<'a> Run<'a> {
     /// Chooses the cluster size, length, style of faults and client load of a seed's run.
     pub(super) fn new(hunt: &'a Hunt, seed: u64) -> Self {
-        let recipe = RunRecipe::dealt(hunt.dealer(seed));
+        let mut recipe = RunRecipe::dealt(hunt.dealer(seed));
+        let weighted_fault = hunt.weighted_fault_of(seed);
+        if weighted_fault.is_some() {
+            recipe.opening = Opening::Schedule;
+            recipe.calls = CallMix::Mixed;
+            recipe.dimensions = Dimensions {
+                kinds: Kinds::Few,
+                ..Dimensions::MODERATE
+            };
+        }
         let time_needed = hunt.bounds.time_needed().max(hunt.load.time_needed());
         let default_time = recipe.length.time(hunt.failover()).max(time_needed);
         let sizes = recipe.opening.row().sizes;
@@ -54,9 +66,13 @@ impl<'a> Run<'a> {
             hunt,
             seed,
             recipe,
-            nodes: nodes(hunt, sizes, &mut Chance::new(seed, "hunt nodes")),
+            nodes: nodes(hunt, sizes, seed),
             time: hunt.scenario.draft.time.unwrap_or(default_time),
+            weighted_fault,
         };
+        if weighted_fault.is_some_and(|kind| run.nodes < kind.nodes_min()) {
+            run.nodes = hunt.largest_size();
+        }
         run.replace_impossible_choices();
         if hunt.scenario.draft.time.is_none() {
             run.time = run.time_for_recipe().max(time_needed);
@@ -148,6 +164,9 @@ impl<'a> Run<'a> {
     /// The dealt opening or its fallback, unless another opening takes the run over.
     fn fitting_opening(&self) -> Opening {
         let dealt = self.recipe.opening;
+        if self.weighted_fault.is_some() {
+            return dealt;
+        }
         let opening = if (dealt.row().fits)(self) {
             dealt
         } else {
@@ -353,7 +372,7 @@ impl<'a> Run<'a> {
     }
 }
 
-fn nodes(hunt: &Hunt, wanted: Sizes, chance: &mut Chance) -> u32 {
+fn nodes(hunt: &Hunt, wanted: Sizes, seed: u64) -> u32 {
     let mut sizes = hunt.sizes();
     let largest = hunt.largest_size();
     match wanted {
@@ -364,5 +383,6 @@ fn nodes(hunt: &Hunt, wanted: Sizes, chance: &mut Chance) -> u32 {
         }
         Sizes::Any => {}
     }
-    chance.one_of(&sizes)
+    let dealt = hunt.size_of(seed).filter(|size| sizes.contains(size));
+    dealt.unwrap_or_else(|| Chance::new(seed, "hunt nodes").one_of(&sizes))
 }

@@ -97,6 +97,9 @@ impl Run<'_> {
 
     /// Keeps some of `kinds` at random, and adds those that the user declared or the run needs.
     fn select_fault_kinds(&self, mut kinds: Vec<FaultKind>, chance: &mut Chance) -> Vec<FaultKind> {
+        if let Some(kind) = self.weighted_fault {
+            return vec![kind];
+        }
         chance.shuffle(&mut kinds);
         let count = match self.recipe.dimensions.kinds {
             Kinds::All => kinds.len(),

@@ -1,5 +1,6 @@
 //! Draws the settings of one seed: those of the system, and those of the lab around it.
 
+pub(super) mod debts;
 mod majorities;
 mod subscribers;
 
@@ -18,8 +19,9 @@ use crate::chance::Chance;
 use crate::fault::FaultKind;
 use crate::labs::NodeSource;
 use crate::plan::draft::Draft;
-use crate::plan::{DrawRoom, RunSpec, Scenario, draw_keys, drawn_values};
+use crate::plan::{DrawRoom, RunSpec, Scenario, Values, draw_keys, drawn_values};
 use crate::scenario::secrets::placeholder;
+use debts::Dealt;
 
 /// How many of a hundred seeds draw a setting that has declared choices.
 const SETTING_DRAWN: u32 = 67;
@@ -131,13 +133,35 @@ impl Hunt {
         for (name, choices) in &self.keys.settings {
             let is_unpromised =
                 self.promises.settings_that_need_clocks.contains(name) && may_skew_clocks(draft);
-            if chance.percent(percent) && !is_unpromised {
-                draft.settings.insert(name.clone(), choices.draw(chance));
+            let drawn = (chance.percent(percent) && !is_unpromised).then(|| choices.draw(chance));
+            if !is_unpromised && let Some(value) = self.dealt_or(drawn, name, choices, seed) {
+                draft.settings.insert(name.clone(), value);
             }
         }
         for (name, choices) in &self.keys.variables {
-            if chance.percent(percent) {
-                scenario.keys.set(name, &choices.draw(chance));
+            let drawn = chance.percent(percent).then(|| choices.draw(chance));
+            if let Some(value) = self.dealt_or(drawn, name, choices, seed) {
+                scenario.keys.set(name, &value);
+            }
+        }
+    }
+
+    /// The value that the seed is dealt from a list in `[hunt]`, or else the `drawn` one.
+    fn dealt_or(
+        &self,
+        drawn: Option<String>,
+        name: &str,
+        choices: &Values,
+        seed: u64,
+    ) -> Option<String> {
+        match self.deal_from_list(name, seed) {
+            Dealt::Nothing => drawn,
+            Dealt::Own => None,
+            Dealt::Entry(place) => {
+                let fitting =
+                    drawn.filter(|value| Values::entry_has(&choices.texts()[place], value));
+                let chance = &mut Chance::new(seed, &format!("hunt value {name}"));
+                fitting.or_else(|| Some(choices.draw_from(place, chance)))
             }
         }
     }

@@ -13,6 +13,7 @@ pub(crate) enum TrialKind {
     TooFast,
     UnusableLab,
     Repeat,
+    Thin,
     Control,
     Unfinished,
 }
@@ -64,6 +65,7 @@ impl TrialKind {
             TrialKind::TooFast => "at a rate that was too high",
             TrialKind::UnusableLab => "in a lab where the system does not answer",
             TrialKind::Repeat => "to see whether a symptom recurs",
+            TrialKind::Thin => "that tested too little, and gave way to a longer run",
             TrialKind::Control => "to see whether a symptom needs faults",
             TrialKind::Unfinished => "that ran out of time before the seeds",
         }

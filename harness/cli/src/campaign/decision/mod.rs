@@ -1,36 +1,30 @@
 //! Combines the outcomes of many runs, each from [`testimony_report::decide`], into one. It is
 //! pure.
 //!
-//! A hunt tolerates a broken run only if it tested too little, or if a measurement shows that the
-//! machine caused its symptom. It [`repeats`] every other run with an unexplained symptom.
-//! `cases.txt` has a case for each rule.
+//! A hunt passes only with a judged run for each of its debts. A run that tested too little counts
+//! for nothing, and so does one whose symptom a measurement blames on the machine. The hunt
+//! [`repeats`] every other run with an unexplained symptom. `cases.txt` has a case for each rule.
 
 pub(crate) mod repeats;
 
 use testimony_report::RunOutcome;
-
-/// A hunt still passes if at most one in this many runs tested too little.
-pub(crate) const FORGIVEN_SHARE: u64 = 5;
 
 /// How many runs of a command had each outcome. Runs that `hunt.known` covers are left out.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RunCounts {
     /// The seeds that passed.
     pub(crate) passed: u64,
-    /// How many of a hunt's first runs passed. They have too few faults to make the hunt pass by
-    /// themselves.
-    pub(crate) first_passed: u64,
     pub(crate) violations: u64,
     pub(crate) undecided: u64,
     /// How many broken runs had an unexplained symptom. Any of them prevents a pass.
     pub(crate) open: u64,
-    /// The broken runs that had no symptom, and only tested too little.
+    /// The runs that had to be judged, and tested too little. A hunt owes no particular run, since
+    /// its harsh faults leave some with too little to judge.
     pub(crate) thin: u64,
     /// Whether planned runs, shards or required coverage are missing.
     pub(crate) lacks_runs: bool,
-    /// Whether a few runs that tested too little are tolerated. True for a hunt, whose harsh faults
-    /// leave some runs with too little to judge.
-    pub(crate) forgives: bool,
+    /// How many of the debts no judged run has paid.
+    pub(crate) unpaid: u64,
 }
 
 /// The decision on many runs together.
@@ -44,21 +38,15 @@ pub(crate) enum Ruling {
     Open,
     /// Runs, shards or coverage are missing.
     Incomplete,
-    /// Too many runs tested too little, or no run passed.
+    /// A run that had to be judged tested too little, or no run passed.
     Thin,
+    /// No judged run had something that the user has asked for.
+    Owing,
 }
 
 impl Ruling {
-    /// Decides a campaign from its run counts. If `runs.forgives`, a share of the runs may have
-    /// tested too little (`thin`).
+    /// Decides a campaign from its run counts.
     pub(crate) fn of(runs: RunCounts) -> Self {
-        let judged = [runs.passed, runs.first_passed, runs.thin];
-        let judged = judged.into_iter().fold(0, u64::saturating_add);
-        let forgiven = if runs.forgives {
-            judged / FORGIVEN_SHARE
-        } else {
-            0
-        };
         if runs.violations > 0 {
             Ruling::Violation
         } else if runs.undecided > 0 {
@@ -67,8 +55,10 @@ impl Ruling {
             Ruling::Open
         } else if runs.lacks_runs {
             Ruling::Incomplete
-        } else if runs.thin > forgiven || runs.passed == 0 {
+        } else if runs.thin > 0 || runs.passed == 0 {
             Ruling::Thin
+        } else if runs.unpaid > 0 {
+            Ruling::Owing
         } else {
             Ruling::Pass
         }
@@ -79,7 +69,7 @@ impl Ruling {
             Ruling::Pass => RunOutcome::Pass,
             Ruling::Violation => RunOutcome::Violation,
             Ruling::Undecided => RunOutcome::Undecided,
-            Ruling::Open | Ruling::Incomplete | Ruling::Thin => RunOutcome::Broken,
+            Ruling::Open | Ruling::Incomplete | Ruling::Thin | Ruling::Owing => RunOutcome::Broken,
         }
     }
 }

@@ -36,7 +36,7 @@ fn next_step(runs: &str, has_control: bool) -> String {
     words
 }
 
-fn ruling(counts: &str, forgives: bool) -> String {
+fn ruling(counts: &str) -> String {
     let count = |name: &str| {
         let mut pairs = counts.split(' ').filter_map(|pair| pair.split_once('='));
         let pair = pairs.find(|(key, _)| *key == name);
@@ -44,13 +44,12 @@ fn ruling(counts: &str, forgives: bool) -> String {
     };
     let ruling = Ruling::of(RunCounts {
         passed: count("passed"),
-        first_passed: count("first_passed"),
         violations: count("violations"),
         undecided: count("undecided"),
         open: count("open"),
         thin: count("thin"),
         lacks_runs: count("lacks_runs") > 0,
-        forgives,
+        unpaid: count("unpaid"),
     });
     format!("{ruling:?}")
 }
@@ -65,8 +64,7 @@ fn every_case_gets_its_decision() {
         let actual = match evidence.split_once(' ').unwrap() {
             ("runs", runs) => next_step(runs, true),
             ("uncontrolled", runs) => next_step(runs, false),
-            ("hunt", counts) => ruling(counts, true),
-            ("run", counts) => ruling(counts, false),
+            ("command", counts) => ruling(counts),
             _ => panic!("cases.txt has the unknown line `{case}`"),
         };
         assert_eq!(actual.to_lowercase(), expected, "{evidence}");

@@ -63,13 +63,9 @@ impl Results {
         account.faults += run.summary.all_injections().verified;
         account.virtual_micros += run.virtual_micros;
         account.activity.add(&activity);
-        let may_use_faults = account
-            .hunt
-            .as_ref()
-            .is_some_and(|hunt| !hunt.faults.is_empty());
-        let has_tested = account.activity.fixed_settings.is_some();
-        account.lacks_faults =
-            may_use_faults && has_tested && account.activity.runs_with_faults == 0;
+        if let Some(debts) = &mut account.debts {
+            run.pay(debts);
+        }
     }
 
     /// Records a run that did not pass: lists it, counts its circumstances and further signatures,

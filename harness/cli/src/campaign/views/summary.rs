@@ -12,7 +12,7 @@ use crate::campaign::account::cause::Found;
 use crate::campaign::account::counts::total;
 use crate::campaign::account::hunt_facts::NoFailover;
 use crate::campaign::account::trials::TrialKind;
-use crate::campaign::decision::{FORGIVEN_SHARE, Ruling};
+use crate::campaign::decision::Ruling;
 use crate::campaign::review::reach::Reach;
 use crate::campaign::review::shared::SharedCircumstance;
 use crate::campaign::review::trend::short_commit;
@@ -378,12 +378,15 @@ impl Review<'_> {
             Ruling::Undecided | Ruling::Open if is_drawn => {
                 "a run has no verdict, and may hide a bug".to_owned()
             }
+            Ruling::Thin if is_drawn && results.judged() == 0 => {
+                "every seed tested too little".to_owned()
+            }
             _ if !results.gaps().is_empty() => results.gaps().join("; "),
             Ruling::Incomplete if results.judged() > 0 || results.unjudged() == 0 => {
                 results.missing().into_iter().next()?
             }
             _ if !is_drawn => "a run was broken or undecided".to_owned(),
-            _ => format!("more than one run in {FORGIVEN_SHARE} tested too little"),
+            _ => "too many runs tested too little".to_owned(),
         })
     }
 }

@@ -16,6 +16,7 @@ use testimony_report::RunOutcome;
 
 use super::evidence;
 use super::setup::{HuntOptions, HuntSetup};
+use crate::campaign::account::debts::Debts;
 use crate::campaign::account::trials::{TrialKind, Trials};
 use crate::campaign::races::{self, Candidates, RaceEffort};
 use crate::campaign::run_result::RunResult;
@@ -29,9 +30,10 @@ use crate::shell::stopwatch::Stopwatch;
 /// How long the other runs may go on after the finding that stops a hunt. One of them may be about
 /// to show another cause, but a long one would keep the report waiting for minutes.
 const AFTER_FINDING: Duration = Duration::from_secs(30);
-/// A run that the end of the hunt cuts short counts as broken if it has had this long. The nodes of
-/// async-raft can exchange messages in a loop, and a virtual second then takes minutes.
-const ENDLESS_RUN: Duration = Duration::from_secs(300);
+/// How often the time of a thin run is doubled.
+const LONGER_REPEATS: usize = 2;
+/// No run is repeated for longer than this.
+const LONGER_TIME_MAX: Duration = Duration::from_secs(300);
 /// A hunt stops taking nodes away if so many runs have tried that in vain, and none with success.
 const FUTILE_TAKE_AWAYS: u32 = 3;
 /// A hunt gives up no fault that the scenario names before so many misses. PostgreSQL, for one, may
@@ -64,6 +66,8 @@ pub(super) struct HuntRuns<'a, 'b> {
     /// When the first runs have used up their share of the hunt's time.
     first_runs_end: Option<Duration>,
     trials: Mutex<Trials>,
+    /// The results have the debts too, but a run in progress cannot ask those.
+    debts: Mutex<Debts>,
     /// The first violation of a run that was only made as a control.
     pub(super) failed_control: OnceLock<RunResult>,
 }
@@ -92,6 +96,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
                 .duration
                 .map(|limit| (limit / 2).max(FIRST_RUNS_MIN)),
             trials: Mutex::default(),
+            debts: Mutex::new(setup.debts()),
             failed_control: OnceLock::new(),
         }
     }
@@ -184,30 +189,27 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         }
     }
 
-    /// Makes a run, repeats it if it has an unexplained symptom, and sets aside the violations that
-    /// `hunt.known` covers.
+    /// Makes a run, repeats it if it is thin or has an unexplained symptom, and sets aside the
+    /// violations that `hunt.known` covers.
     pub(super) fn perform(
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
         draft: &Draft,
     ) -> Result<RunResult, Failure> {
-        let began = self.watch.seconds();
-        let mut run = match plan_without(setup, draft.clone(), &self.dropped()) {
-            Ok(plan) => self.run(setup, id, self.with_race_search(setup, id, plan))?,
-            Err(failure) if id.first_run.is_some() => return Err(failure),
-            Err(failure) => return Ok(RunResult::without_plan(id, failure.to_string())),
-        };
         let mut draft = draft.clone();
-        if let Some(redrawn) = self.repeat_without_power_losses(setup, &draft, &mut run)? {
-            draft = redrawn;
-        }
-        if self.is_past(self.end_of(id)) && interrupts::count() == 0 {
-            let lasted = Duration::from_secs_f64(self.watch.seconds() - began);
-            mark_if_cut_short(&mut run, lasted, self.stopped_at.get().is_none());
-            if run.is_unfinished && id.first_run.is_some() {
-                self.record_uncounted_run(TrialKind::Unfinished, &run);
+        let mut run = self.attempt(setup, id, &mut draft)?;
+        for _ in 0..LONGER_REPEATS {
+            let Some(time) = self.time_of_longer_repeat(setup, &run) else {
+                break;
+            };
+            draft.time = Some(time);
+            let longer = self.attempt(setup, id, &mut draft)?;
+            if longer.plan.is_none() {
+                break;
             }
+            self.record_uncounted_run(TrialKind::Thin, &run);
+            run = longer;
         }
         if self.needs_repeat(setup, &run) {
             run = self.repeat_until_settled(setup, &draft, run)?;
@@ -216,11 +218,58 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             run.drawn = evidence::describe(setup, &run);
         }
         evidence::look_past_known(setup, &mut run);
+        run.pay(&mut self.debts());
         if run.counts_as() == RunOutcome::Violation && !setup.options.keep_going {
             self.stopped_at
                 .get_or_init(|| Duration::from_secs_f64(self.watch.seconds()));
         }
         Ok(run)
+    }
+
+    /// Runs a draft within the hunt's time. If the run had to be drawn anew, `draft` becomes that.
+    fn attempt(
+        &self,
+        setup: &HuntSetup<'_>,
+        id: RunId,
+        draft: &mut Draft,
+    ) -> Result<RunResult, Failure> {
+        let mut run = match plan_without(setup, draft.clone(), &self.dropped()) {
+            Ok(plan) => self.run(setup, id, self.with_race_search(setup, id, plan))?,
+            Err(failure) if id.first_run.is_some() => return Err(failure),
+            Err(failure) => return Ok(RunResult::without_plan(id, failure.to_string())),
+        };
+        if let Some(redrawn) = self.repeat_without_power_losses(setup, draft, &mut run)? {
+            *draft = redrawn;
+        }
+        if self.is_past(self.end_of(id)) && interrupts::count() == 0 {
+            mark_if_cut_short(&mut run, self.stopped_at.get().is_none());
+            if run.is_unfinished && id.first_run.is_some() {
+                self.record_uncounted_run(TrialKind::Unfinished, &run);
+            }
+        }
+        Ok(run)
+    }
+
+    /// For how long to repeat a seed, if its run is thin and would have paid a debt.
+    fn time_of_longer_repeat(&self, setup: &HuntSetup<'_>, run: &RunResult) -> Option<Duration> {
+        let plan = run.plan.as_ref()?;
+        let is_drawn_seed = run.id.first_run.is_none() && setup.options.variety == Variety::Drawn;
+        let is_over = self.is_past_deadline() || self.stopped_at.get().is_some();
+        if !run.is_thin() || !is_drawn_seed || is_over || interrupts::count() > 0 {
+            return None;
+        }
+
+        let settings = setup.hunt.settings_in(plan);
+        let faults = plan
+            .fault_kinds()
+            .map(|kind| kind.name().to_owned())
+            .collect();
+        let would_pay = self
+            .debts()
+            .unpaid()
+            .any(|debt| debt.is_in(&settings, &faults));
+        let time = plan.time.saturating_mul(2);
+        (would_pay && time <= LONGER_TIME_MAX).then_some(time)
     }
 
     /// Replaces a run that a refused system call may have broken by one without power losses, for
@@ -378,6 +427,10 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         }
     }
 
+    fn debts(&self) -> MutexGuard<'_, Debts> {
+        self.debts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn futile_take_aways(&self) -> MutexGuard<'_, Option<u32>> {
         self.futile_take_aways
             .lock()
@@ -390,22 +443,21 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
 }
 
 /// Marks a run that the end of the hunt has cut short. It is not counted, unless it had a symptom
-/// or has `lasted` very long, and the hunt `is_out_of_time` rather than stopped by a finding.
-fn mark_if_cut_short(run: &mut RunResult, lasted: Duration, is_out_of_time: bool) {
+/// or had stopped advancing, and the hunt `is_out_of_time` rather than stopped by a finding.
+fn mark_if_cut_short(run: &mut RunResult, is_out_of_time: bool) {
     let is_cut_short = std::mem::take(&mut run.is_interrupted) || run.rendered.is_none();
     if !is_cut_short || run.outcome != RunOutcome::Broken {
         return;
     }
 
-    if is_out_of_time && run.is_open() {
+    // Single steps make the sample slow.
+    let has_stood_still = run.has_stood_still && run.id.first_run != Some(FirstRun::Sample);
+    if is_out_of_time && has_stood_still {
+        let why = "the run's virtual time had stopped: look in its nodes' output for a loop";
+        run.cause = Some((RunOutcome::Broken.name().to_owned(), why.to_owned()));
         run.settlement = Some(Settlement::CutShort);
-    } else if is_out_of_time && lasted >= ENDLESS_RUN && run.id.first_run.is_none() {
-        let why = format!(
-            "the run had taken {} minutes when the hunt's time ended: look in its nodes' output \
-             for a loop of messages, or give the hunt more time",
-            lasted.as_secs() / 60
-        );
-        run.cause = Some((RunOutcome::Broken.name().to_owned(), why));
+    } else if is_out_of_time && run.is_open() {
+        run.settlement = Some(Settlement::CutShort);
     } else {
         run.is_unfinished = true;
     }
@@ -445,37 +497,41 @@ mod tests {
         }
     }
 
-    #[test]
-    fn a_run_that_has_taken_five_minutes_when_the_time_ends_counts_as_broken() {
-        let mut run = interrupted(RunId::default());
-        mark_if_cut_short(&mut run, Duration::from_secs(299), true);
-        assert!(run.is_unfinished);
-
-        let mut run = interrupted(RunId::default());
-        mark_if_cut_short(&mut run, Duration::from_secs(300), true);
-        assert!(!run.is_unfinished && !run.is_interrupted);
-        assert_eq!(run.counts_as(), RunOutcome::Broken);
-        let (_, why) = run.cause.unwrap();
-        assert!(why.starts_with("the run had taken 5 minutes"), "{why}");
+    fn standing(id: RunId) -> RunResult {
+        RunResult {
+            has_stood_still: true,
+            ..interrupted(id)
+        }
     }
 
     #[test]
-    fn a_long_run_is_not_counted_if_it_is_the_sample_or_a_finding_has_stopped_the_hunt() {
-        let long = Duration::from_secs(900);
-        let mut sample = interrupted(RunId::of_first(FirstRun::Sample, 0));
-        mark_if_cut_short(&mut sample, long, true);
+    fn a_run_that_the_time_cuts_short_is_undecided_only_if_it_had_stopped_advancing() {
+        let mut run = interrupted(RunId::default());
+        mark_if_cut_short(&mut run, true);
+        assert!(run.is_unfinished);
+
+        let mut run = standing(RunId::default());
+        mark_if_cut_short(&mut run, true);
+        assert!(!run.is_unfinished && !run.is_interrupted && !run.is_thin());
+        assert_eq!(run.counts_as(), RunOutcome::Undecided);
+    }
+
+    #[test]
+    fn a_standing_run_is_not_counted_if_it_is_the_sample_or_a_finding_has_stopped_the_hunt() {
+        let mut sample = standing(RunId::of_first(FirstRun::Sample, 0));
+        mark_if_cut_short(&mut sample, true);
         assert!(sample.is_unfinished);
 
-        let mut run = interrupted(RunId::default());
-        mark_if_cut_short(&mut run, long, false);
+        let mut run = standing(RunId::default());
+        mark_if_cut_short(&mut run, false);
         assert!(run.is_unfinished);
     }
 
     #[test]
-    fn a_long_run_with_a_symptom_stays_open_when_the_time_ends() {
+    fn a_run_with_a_symptom_stays_open_when_the_time_ends() {
         let mut run = interrupted(RunId::default());
         run.proofs = Proofs::of_lost_run();
-        mark_if_cut_short(&mut run, Duration::from_secs(900), true);
+        mark_if_cut_short(&mut run, true);
         assert!(run.is_open() && !run.is_unfinished);
         assert_eq!(run.settlement, Some(Settlement::CutShort));
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use testimony_engine::hunt::{Hunt, Promises};
+use testimony_engine::hunt::{Debt, Hunt, Promises};
 use testimony_engine::plan::Choices;
 use testimony_engine::{
     Draft, FaultKind, LabKind, NodeSource, PlanError, RunSpec, TargetInfo, WorkloadKind,
@@ -15,6 +15,7 @@ use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
 use crate::answer::NextStep;
+use crate::campaign::account::debts::Debts;
 use crate::campaign::races::{self, SAMPLE_STEPS};
 use crate::campaign::schedule::shard::Shard;
 use crate::campaign::subject::Variety;
@@ -51,6 +52,8 @@ pub(crate) struct HuntOptions<'a> {
     pub(crate) keep_going: bool,
     pub(crate) shrinking: Shrinking,
     pub(crate) no_regressions: bool,
+    /// Whether a Rust test only repeats one of its seeds, which cannot pay the debts of all.
+    pub(crate) is_replay: bool,
     pub(crate) no_audit: bool,
     pub(crate) jobs: Option<u16>,
     pub(crate) shard: Option<Shard>,
@@ -197,6 +200,23 @@ impl<'a> HuntSetup<'a> {
         for sentence in &self.lab_fallback_warnings {
             console::warn(sentence);
         }
+    }
+
+    /// What the hunt owes before its first run.
+    pub(super) fn debts(&self) -> Debts {
+        let mut debts = Debts::default();
+        if self.options.variety == Variety::Drawn {
+            debts.owed = self.hunt.debts();
+        }
+
+        // `--set` gives a variable one value in all runs, in place of its list.
+        let assignments = self.options.overrides.variables.iter();
+        for (set, _) in assignments.filter_map(|assignment| assignment.split_once('=')) {
+            debts
+                .owed
+                .retain(|debt| !matches!(debt, Debt::Value { name, .. } if name == set));
+        }
+        debts
     }
 
     /// The scenario's file name, if it describes a system and gives that no name.

@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use testimony_engine::Phase;
 
+use crate::shell::stopwatch::Stopwatch;
+
 struct Activities {
     /// In a worker: its file, and the sentence that it wrote last.
     own_file: Option<PathBuf>,
@@ -55,19 +57,43 @@ pub(crate) fn note(phase: Phase, elapsed: Duration) {
     }
 }
 
-/// Makes [`of_oldest_run`] read a worker's file, until this is dropped.
-pub(crate) struct WatchedFile(PathBuf);
+/// Makes [`describe_oldest_run`] read a worker's file, until this is dropped.
+pub(crate) struct WatchedFile {
+    path: PathBuf,
+    words: String,
+    since_change: Stopwatch,
+    since_reading: Stopwatch,
+}
 
 impl WatchedFile {
     pub(crate) fn on(file: &Path) -> Self {
         activities().watched.push(file.to_owned());
-        WatchedFile(file.to_owned())
+        WatchedFile {
+            path: file.to_owned(),
+            words: String::new(),
+            since_change: Stopwatch::start(),
+            since_reading: Stopwatch::start(),
+        }
+    }
+
+    /// For how many real seconds the run has stayed in one second of its own time. It has to be
+    /// asked all the time.
+    pub(crate) fn measure_standstill(&mut self) -> f64 {
+        if self.since_reading.seconds() >= 1.0 {
+            self.since_reading = Stopwatch::start();
+            let words = fs::read_to_string(&self.path).unwrap_or_default();
+            if words != self.words {
+                self.words = words;
+                self.since_change = Stopwatch::start();
+            }
+        }
+        self.since_change.seconds()
     }
 }
 
 impl Drop for WatchedFile {
     fn drop(&mut self) {
-        activities().watched.retain(|file| *file != self.0);
+        activities().watched.retain(|file| *file != self.path);
     }
 }
 

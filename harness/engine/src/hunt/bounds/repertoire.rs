@@ -195,6 +195,10 @@ fn requested_kinds(
     if user_settings.kinds.is_none() && stands_disk_errors {
         kinds.insert(FaultKind::WriteFailure);
     }
+    // A weight alone asks for a fault, also for one that is not among the defaults.
+    if user_settings.kinds.is_none() {
+        kinds.extend(user_settings.weights.keys());
+    }
     kinds.retain(|kind| !is_off(*kind));
     kinds
 }

@@ -125,25 +125,34 @@ impl TryFrom<Vec<String>> for Values {
 }
 
 impl Values {
-    pub(super) fn texts(&self) -> &[String] {
+    pub(crate) fn texts(&self) -> &[String] {
         &self.0
     }
 
     /// Whether the value is one of them, or lies in one of their ranges.
     #[doc(hidden)]
     pub fn contains(&self, value: &str) -> bool {
-        self.texts().iter().any(|text| {
-            let Some(ValueRange { min, max, unit }) = range(text) else {
-                return text == value;
-            };
-            let number = value.strip_suffix(unit).map(str::parse::<u64>);
-            matches!(number, Some(Ok(number)) if (min..=max).contains(&number))
-        })
+        let mut entries = self.texts().iter();
+        entries.any(|entry| Values::entry_has(entry, value))
     }
 
-    /// One of the values. Within a range, each doubling is as likely as any other.
+    /// Whether the value is this entry of a list, or lies in its range.
+    pub(crate) fn entry_has(entry: &str, value: &str) -> bool {
+        let Some(ValueRange { min, max, unit }) = range(entry) else {
+            return entry == value;
+        };
+        let number = value.strip_suffix(unit).map(str::parse::<u64>);
+        matches!(number, Some(Ok(number)) if (min..=max).contains(&number))
+    }
+
+    /// One of the values.
     pub(crate) fn draw(&self, chance: &mut Chance) -> String {
-        let text = &self.0[chance.index(self.0.len())];
+        self.draw_from(chance.index(self.0.len()), chance)
+    }
+
+    /// A value of the entry at `place`. Within a range, each doubling is as likely as any other.
+    pub(crate) fn draw_from(&self, place: usize, chance: &mut Chance) -> String {
+        let text = &self.0[place];
         match range(text) {
             Some(ValueRange { min, max, unit }) => {
                 format!("{}{unit}", chance.log_uniform(min, max))

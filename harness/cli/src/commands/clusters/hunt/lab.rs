@@ -176,6 +176,7 @@ fn hunt_options(arguments: &HuntArguments) -> HuntOptions<'_> {
             Shrinking::InTimeLeft
         },
         no_regressions: arguments.no_regressions,
+        is_replay: false,
         no_audit: arguments.no_audit,
         jobs: arguments.jobs,
         shard: arguments.shard,
