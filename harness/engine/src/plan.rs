@@ -41,6 +41,8 @@ pub(crate) use scenario::Scenario;
 pub use script::{PlannedCall, Script};
 pub use spec::RunSpec;
 pub use spec::compose::Compose;
+#[doc(hidden)]
+pub use spec::hunt_keys::HuntCount;
 pub(crate) use spec::hunt_keys::HuntKeys;
 pub use spec::hunt_keys::{Choices, LinkOrder, SimKeys, Values};
 #[doc(hidden)]

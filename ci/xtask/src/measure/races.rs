@@ -356,8 +356,9 @@ impl<'a> RaceTrial<'a> {
             scenario, "--for", HUNT_TIME, "--jobs", "1", "--seed", "0", "--out", &out,
         ];
         let hunt = self.testimony(&[&HUNT[..], &options].concat())?;
+        // Only the pace matters here, and so short a hunt may stay below its floor.
         ensure!(
-            hunt.code == Some(PASS),
+            hunt.code == Some(PASS) || hunt.field("outcome") == "undecided",
             "the hunt of {scenario} has not passed"
         );
         let seeds = hunt.field("seeds").as_f64();

@@ -82,6 +82,7 @@ impl Results {
     /// which does not see the whole coverage.
     pub(crate) fn gaps(&self) -> Vec<String> {
         let mut gaps = self.gaps_in_coverage();
+        gaps.extend(self.shortfalls_in_words());
         gaps.extend(self.unpaid_in_words());
         gaps
     }
@@ -183,6 +184,7 @@ impl Results {
             open,
             thin: self.decisive_of(thin),
             lacks_runs: !self.missing_runs().is_empty() || !self.gaps_in_coverage().is_empty(),
+            shortfalls: self.shortfalls().len() as u64,
             unpaid: self.unpaid().len() as u64,
         })
     }
@@ -307,6 +309,7 @@ mod tests {
             debts: Some(Debts {
                 owed: [Debt::SomeFault, weighted.clone()].into(),
                 paid: [paid.clone()].into(),
+                ..Debts::default()
             }),
             ..shard(part, 1, 9)
         };
@@ -318,6 +321,28 @@ mod tests {
         let owing = hunt(&[first, paying(2, &Debt::SomeFault)]);
         assert_eq!(owing.ruling(), Ruling::Owing);
         assert!(owing.missing()[0].starts_with("no judged run had `kill-all`;"));
+    }
+
+    #[test]
+    fn shards_that_their_time_has_ended_meet_the_floor_together() {
+        let timed = |part, passed| Account {
+            planned: None,
+            debts: Some(Debts {
+                floor: 10,
+                ..Debts::default()
+            }),
+            ..shard(part, passed, 3)
+        };
+        assert_eq!(hunt(&[timed(1, 4)]).ruling(), Ruling::Pass);
+        assert_eq!(hunt(&[timed(1, 4), timed(2, 6)]).ruling(), Ruling::Pass);
+
+        let mut short = hunt(&[timed(1, 1), timed(2, 3)]);
+        short.seconds = 70.0;
+        assert_eq!(short.outcome(), RunOutcome::Undecided);
+        assert_eq!(
+            short.missing(),
+            ["it had 4 judged seeds, and a pass needs 10: at this pace, that takes --for 3m"]
+        );
     }
 
     #[test]

@@ -37,7 +37,7 @@ use crate::running::runner::Runner;
 use crate::search;
 use crate::search::hunt::FinishedHunt;
 use crate::search::hunt::findings::FirstFinding;
-use crate::search::hunt::setup::{HuntOptions, HuntSetup, RunsMin, Shrinking};
+use crate::search::hunt::setup::{HuntOptions, HuntSetup, Shrinking};
 use crate::search::shrink::{ShrinkOptions, Shrunk};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -48,8 +48,6 @@ const TRACE: &str = "TESTIMONY_TRACE";
 const USUAL_RUNS: u64 = 256;
 /// The fewest runs that a test needs to pass when its time limit ends it.
 const RUNS_MIN: u64 = 64;
-const MORE_RUNS: &str = "give a longer `.duration(..)`, set `opt-level = 2` under \
-                         `[profile.test]`, or ask for fewer `.runs(..)`";
 /// The simulated events after which shrinking stops. A limit on time would give a busy machine
 /// another result.
 const SHRINKING_EVENTS: u64 = 20_000_000;
@@ -223,10 +221,7 @@ impl TestEnvironment {
             duration: test.duration,
             runs,
             has_seed_range: false,
-            runs_min: Some(RunsMin {
-                count: runs.unwrap_or(RUNS_MIN).min(RUNS_MIN),
-                advice: MORE_RUNS,
-            }),
+            floor: RUNS_MIN,
             keep_going: test.keeps_going,
             shrinking: match variety {
                 Variety::Drawn if test.shrinks => Shrinking::WithinEvents(SHRINKING_EVENTS),

@@ -18,14 +18,14 @@ use std::time::Duration;
 
 use chrono::{SecondsFormat, Utc};
 use testimony_engine::span;
-use testimony_report::{RunOutcome, counted};
+use testimony_report::RunOutcome;
 
 use crate::answer::NextStep;
 use crate::campaign::account::debts::Debts;
 use crate::campaign::account::hunt_facts::HuntFacts;
 use crate::campaign::merging::earlier::EarlierHunts;
 use crate::campaign::regressions::Regressions;
-use crate::campaign::results::{ForcedOutcome, Results};
+use crate::campaign::results::Results;
 use crate::campaign::review::Review;
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::{RunId, Seeds};
@@ -41,9 +41,11 @@ use examples::{Examples, RunTrouble};
 use findings::FirstFinding;
 use real_time::FindRealTimeSetups;
 use runs::HuntRuns;
-use setup::{HuntOptions, HuntSetup, RunsMin};
+use setup::{HuntOptions, HuntSetup};
 
 pub(crate) const USUAL_DURATION: Duration = Duration::from_secs(600);
+/// The judged seeds that the command needs for a pass, if its time ends it.
+pub(crate) const USUAL_FLOOR: u64 = 10;
 /// The most runs in real time that go on at once. Their clusters mostly wait, but each needs
 /// memory.
 const REAL_TIME_JOBS_MAX: usize = 8;
@@ -80,8 +82,7 @@ pub(crate) fn run<'a>(
     let mut hunter = Hunter::new(setup)?;
     hunter.make_runs(setup, find_real_time_setups)?;
 
-    // Finding no bug means little if there were too few runs, or the system never answered.
-    hunter.require_enough_runs(options.runs_min);
+    // Finding no bug means little if the system never answered.
     let why_nothing_ran = hunter.why_system_never_answered();
 
     let first_finding = hunter.save_findings_and_get_first(&options)?;
@@ -289,23 +290,6 @@ impl Hunter {
             self.examples.regression = Some(red);
         }
         Ok(())
-    }
-
-    /// Marks a passing hunt as broken if its time was up after too few runs.
-    fn require_enough_runs(&mut self, runs_min: Option<RunsMin>) {
-        let Some(RunsMin { count, advice }) = runs_min else {
-            return;
-        };
-        let results = self.sweep.results();
-        if results.outcome() != RunOutcome::Pass || results.runs() >= count {
-            return;
-        }
-        let runs = counted(results.runs(), "run");
-        let doubt = ForcedOutcome {
-            outcome: RunOutcome::Broken,
-            why: format!("the time was up after {runs}, and a pass needs {count}: {advice}"),
-        };
-        self.sweep.amend(|results| results.doubts.push(doubt));
     }
 
     /// Saves the results for the last time, with the command that goes on after a pass.

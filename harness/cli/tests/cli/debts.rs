@@ -93,3 +93,24 @@ fn a_thin_seed_is_repeated_for_longer_while_a_fault_is_owed() {
         .exits_with(0)
         .says(&["gave way to a longer run"]);
 }
+
+#[test]
+fn a_hunt_below_its_floor_or_its_minimums_is_undecided() {
+    let folder = tempfile::tempdir().unwrap();
+    let at = folder.path();
+    let hunt = |minimums: &str, options: &str| {
+        let keys = format!("hunt = {{ failover = '250ms', at_least = {{ {minimums} }} }}");
+        file(at, "scenario.toml", [BRIEF, &keys].concat());
+        typed(at, &format!("hunt --seed 7 --jobs 1 {options}"))
+    };
+
+    // No seed but the first begins after the time is up.
+    hunt("", "--for 1ms")
+        .exits_with(3)
+        .says(&["1 judged seed, and a pass needs 10", "that takes --for"]);
+    hunt("runs = 1", "--for 1ms").exits_with(0);
+    hunt("faults = 1, fault_kinds = 1", "--runs 1").exits_with(0);
+    hunt("elections = 500", "--runs 1")
+        .exits_with(3)
+        .says(&["a pass needs 500: give it more seeds"]);
+}

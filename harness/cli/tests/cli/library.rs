@@ -185,7 +185,10 @@ fn a_time_limit_that_ends_a_test_after_a_few_runs_is_no_pass() {
     let out = tempfile::tempdir().unwrap();
     let options = options("slow", out.path()).duration(Duration::from_secs(1));
     let error = simulate::<Flawed>(&options.clone().seeds(3..10_000)).unwrap_err();
-    assert_eq!(error.report().map(Report::outcome), Some(Outcome::Broken));
+    assert_eq!(
+        error.report().map(Report::outcome),
+        Some(Outcome::Undecided)
+    );
     assert!(error.to_string().contains("a pass needs 64"), "{error}");
     simulate::<Flawed>(&options.duration(Duration::from_secs(3_600))).unwrap();
 }

@@ -20,13 +20,14 @@ mod schedule;
 mod settings;
 mod style;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::fault::FaultKind;
 use crate::plan::draft::{Draft, NemesisDraft};
 use crate::plan::{
-    Choices, HuntKeys, KnownFinding, Plan, PlanError, RunProfile, RunSpec, Scenario, TargetInfo,
+    Choices, HuntCount, HuntKeys, KnownFinding, Plan, PlanError, RunProfile, RunSpec, Scenario,
+    TargetInfo,
 };
 use crate::units::pattern::LinePattern;
 use crate::workload::WorkloadKind;
@@ -217,6 +218,12 @@ impl Hunt {
     #[doc(hidden)]
     pub fn known_findings(&self) -> &[KnownFinding] {
         &self.keys.known
+    }
+
+    /// The least counts with which the scenario lets the hunt pass.
+    #[doc(hidden)]
+    pub fn minimums(&self) -> &BTreeMap<HuntCount, u64> {
+        &self.keys.at_least
     }
 
     /// Those of the [known findings](Self::known_findings) that are only a pattern.

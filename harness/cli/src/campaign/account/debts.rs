@@ -1,19 +1,26 @@
 //! What a hunt owes, and what the judged runs of one shard have paid.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use testimony_engine::hunt::Debt;
+use testimony_engine::plan::HuntCount;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Debts {
     pub(crate) owed: BTreeSet<Debt>,
     pub(crate) paid: BTreeSet<Debt>,
+    /// The judged seeds that a pass needs if the time ends the runs, unless `at_least` has those.
+    pub(crate) floor: u64,
+    /// The table `hunt.at_least`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) at_least: BTreeMap<HuntCount, u64>,
 }
 
 impl Debts {
-    /// Adds the debts and the payments of another shard, or of another attempt at this one.
+    /// Adds the debts and the payments of another shard, or of another attempt at this one. The
+    /// minimums follow from the scenario, and so are equal in both.
     pub(crate) fn add(&mut self, other: &Debts) {
         self.owed.extend(other.owed.iter().cloned());
         self.paid.extend(other.paid.iter().cloned());

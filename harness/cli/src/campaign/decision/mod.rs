@@ -23,6 +23,8 @@ pub(crate) struct RunCounts {
     pub(crate) thin: u64,
     /// Whether planned runs, shards or required coverage are missing.
     pub(crate) lacks_runs: bool,
+    /// How many counts are below their minimums.
+    pub(crate) shortfalls: u64,
     /// How many of the debts no judged run has paid.
     pub(crate) unpaid: u64,
 }
@@ -40,6 +42,8 @@ pub(crate) enum Ruling {
     Incomplete,
     /// A run that had to be judged tested too little, or no run passed.
     Thin,
+    /// The runs were too few, or had too little of something that they count.
+    Short,
     /// No judged run had something that the user has asked for.
     Owing,
 }
@@ -57,6 +61,8 @@ impl Ruling {
             Ruling::Incomplete
         } else if runs.thin > 0 || runs.passed == 0 {
             Ruling::Thin
+        } else if runs.shortfalls > 0 {
+            Ruling::Short
         } else if runs.unpaid > 0 {
             Ruling::Owing
         } else {
@@ -68,7 +74,7 @@ impl Ruling {
         match self {
             Ruling::Pass => RunOutcome::Pass,
             Ruling::Violation => RunOutcome::Violation,
-            Ruling::Undecided => RunOutcome::Undecided,
+            Ruling::Undecided | Ruling::Short => RunOutcome::Undecided,
             Ruling::Open | Ruling::Incomplete | Ruling::Thin | Ruling::Owing => RunOutcome::Broken,
         }
     }

@@ -49,6 +49,7 @@ fn ruling(counts: &str) -> String {
         open: count("open"),
         thin: count("thin"),
         lacks_runs: count("lacks_runs") > 0,
+        shortfalls: count("shortfalls"),
         unpaid: count("unpaid"),
     });
     format!("{ruling:?}")

@@ -1,7 +1,10 @@
 //! What the shards of a hunt still owe together.
 
+use std::time::Duration;
+
 use testimony_engine::hunt::Debt;
-use testimony_report::RunOutcome;
+use testimony_engine::plan::HuntCount;
+use testimony_report::{RunOutcome, counted};
 
 use super::Results;
 use crate::campaign::account::counts::total;
@@ -10,6 +13,13 @@ use crate::campaign::subject::Variety;
 
 /// Before 0.1.7, a hunt did not pass if more than one in this many runs tested too little.
 const OLDER_THIN_SHARE: u64 = 5;
+
+/// A count that is below its minimum.
+pub(super) struct Shortfall {
+    what: HuntCount,
+    count: u64,
+    needed: u64,
+}
 
 impl Results {
     /// The debts of all shards. `None` if none has recorded any.
@@ -49,6 +59,84 @@ impl Results {
                 debts.join(" or ")
             )
         })
+    }
+
+    /// The counts that are too low for a pass. A single shard of several has none, since the others
+    /// add to them.
+    pub(super) fn shortfalls(&self) -> Vec<Shortfall> {
+        let (true, Some(debts)) = (self.has_all_shards(), self.debts()) else {
+            return Vec::new();
+        };
+        let mut minimums = debts.at_least;
+        if self.has_ended_by_time() {
+            let planned = self.sum(|account| account.planned.unwrap_or(u64::MAX));
+            minimums
+                .entry(HuntCount::Runs)
+                .or_insert(debts.floor.min(planned));
+        }
+
+        let mut shortfalls = Vec::new();
+        for (what, needed) in minimums {
+            let count = match what {
+                HuntCount::Runs => self.judged(),
+                HuntCount::Operations => self.operations(),
+                HuntCount::Faults => self.faults(),
+                HuntCount::FaultKinds => self.activity().faults.len() as u64,
+                HuntCount::Elections => self.activity().failovers,
+            };
+            if count < needed {
+                shortfalls.push(Shortfall {
+                    what,
+                    count,
+                    needed,
+                });
+            }
+        }
+        shortfalls
+    }
+
+    /// Whether a shard has used up its time before its seeds.
+    fn has_ended_by_time(&self) -> bool {
+        let mut finished = self.accounts.iter().filter(|account| account.finished);
+        finished.any(|account| account.planned.is_none_or(|planned| account.runs < planned))
+    }
+
+    /// Names the counts that are too low, and the time in which this pace would reach them. A
+    /// finding ends the runs, so that they miss nothing.
+    pub(super) fn shortfalls_in_words(&self) -> Option<String> {
+        let shortfalls = self.shortfalls();
+        if shortfalls.is_empty() || self.count(RunOutcome::Violation) > 0 {
+            return None;
+        }
+
+        let mut sentences = Vec::new();
+        let mut seconds_needed = 0.0;
+        for Shortfall {
+            what,
+            count,
+            needed,
+        } in shortfalls
+        {
+            let had = match what {
+                HuntCount::Runs => counted(count, "judged seed"),
+                HuntCount::Operations => counted(count, "operation"),
+                HuntCount::Faults => counted(count, "fault"),
+                HuntCount::FaultKinds => counted(count, "kind") + " of faults",
+                HuntCount::Elections => counted(count, "election"),
+            };
+            sentences.push(format!("it had {had}, and a pass needs {needed}"));
+            let seconds = self.seconds * needed as f64 / count.max(1) as f64;
+            seconds_needed = seconds.max(seconds_needed);
+        }
+
+        let advice = if self.has_ended_by_time() {
+            let minutes = (seconds_needed / 60.0).ceil().max(1.0);
+            let time = Duration::try_from_secs_f64(minutes * 60.0).unwrap_or_default();
+            self.subject.caller.how_to_run_for(time)
+        } else {
+            "give it more seeds".to_owned()
+        };
+        Some(format!("{}: {advice}", sentences.join("; ")))
     }
 
     /// How many of the `thin` runs keep the command from passing. Those of a hunt count for

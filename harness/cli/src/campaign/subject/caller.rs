@@ -1,5 +1,7 @@
 //! Phrases hints in the caller's terms: command-line options, or the methods of a Rust test.
 
+use std::time::Duration;
+
 use testimony_engine::RunSpec;
 use testimony_sim::Simulator;
 
@@ -27,6 +29,18 @@ impl Caller {
         match self {
             Caller::Command => "--for",
             Caller::RustTest => "`.duration(..)`",
+        }
+    }
+
+    /// What to do if the runs need this `time`, which is in whole minutes.
+    pub(crate) fn how_to_run_for(self, time: Duration) -> String {
+        let minutes = time.as_secs() / 60;
+        match self {
+            Caller::Command => format!("at this pace, that takes --for {minutes}m"),
+            Caller::RustTest => format!(
+                "give a `.duration(..)` of {minutes} min, set `opt-level = 2` under \
+                 `[profile.test]`, or ask for fewer `.runs(..)`"
+            ),
         }
     }
 

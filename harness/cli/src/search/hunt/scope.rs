@@ -11,9 +11,10 @@ use super::setup::HuntSetup;
 
 /// The keys of a plan that say which build is tested and where, and so may change with a fix. Any
 /// other key may weaken the test, also one that a later release adds.
-const NOT_OF_THE_TEST: [&str; 11] = [
+const NOT_OF_THE_TEST: [&str; 12] = [
     "bug",
     "from_environment",
+    "hunt.at_least",
     "hunt.failover",
     "hunt.known",
     "origin",

@@ -47,8 +47,8 @@ pub(crate) struct HuntOptions<'a> {
     pub(crate) runs: Option<u64>,
     /// Whether `--seeds` names the very seeds to run.
     pub(crate) has_seed_range: bool,
-    /// The runs that a pass needs, if the time may end the hunt before them.
-    pub(crate) runs_min: Option<RunsMin>,
+    /// The judged seeds that a pass needs if the time ends the hunt, unless the scenario says.
+    pub(crate) floor: u64,
     pub(crate) keep_going: bool,
     pub(crate) shrinking: Shrinking,
     pub(crate) no_regressions: bool,
@@ -64,14 +64,6 @@ pub(crate) struct HuntOptions<'a> {
     pub(crate) storage: &'a Storage,
     pub(crate) limits: &'a Limits,
     pub(crate) simulator: Simulator,
-}
-
-/// The fewest runs for a pass.
-#[derive(Clone, Copy)]
-pub(crate) struct RunsMin {
-    pub(crate) count: u64,
-    /// What the user can do if the time was too short for them.
-    pub(crate) advice: &'static str,
 }
 
 /// Whether a hunt shrinks its first finding, and for how long.
@@ -204,9 +196,13 @@ impl<'a> HuntSetup<'a> {
 
     /// What the hunt owes before its first run.
     pub(super) fn debts(&self) -> Debts {
-        let mut debts = Debts::default();
+        let mut debts = Debts {
+            floor: self.options.floor,
+            ..Debts::default()
+        };
         if self.options.variety == Variety::Drawn {
             debts.owed = self.hunt.debts();
+            debts.at_least = self.hunt.minimums().clone();
         }
 
         // `--set` gives a variable one value in all runs, in place of its list.

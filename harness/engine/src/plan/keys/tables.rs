@@ -12,7 +12,7 @@ use crate::cluster::status::Role;
 use crate::fault::FaultKind;
 use crate::finding::{Excusable, FindingRules, PanicRule, TakeAway};
 use crate::plan::NODES_MAX;
-use crate::plan::spec::hunt_keys::LinkOrder;
+use crate::plan::spec::hunt_keys::{HuntCount, LinkOrder};
 use crate::plan::spec::tempo::Until;
 use crate::plan::virtual_lab::Fingerprint;
 use crate::proof::Proof;
@@ -234,6 +234,12 @@ pub(super) const HUNT: &[KeyRow] = keys! {
     /// the values that a hunt may give to each variable
     "hunt.variables": CHOICES = r#"{ ENGINE = ["btree", "lsm"] }"# {
         overlay: extend!(hunt.variables),
+    }
+    /// the [least counts](../guides/hunt.md#when-a-hunt-passes) with which a hunt passes: `runs`,
+    /// `operations`, `faults`, `fault_kinds` and `elections`
+    "hunt.at_least": MapOf(names::<HuntCount>, &Integer) = "{ runs = 20, elections = 50 }",
+        default "10 runs, if its time ends the hunt" {
+        overlay: extend!(hunt.at_least),
     }
 };
 

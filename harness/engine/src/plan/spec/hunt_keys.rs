@@ -33,6 +33,21 @@ pub(crate) struct HuntKeys {
     pub(crate) settings: Choices,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) variables: Choices,
+    /// The least counts with which a hunt passes.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) at_least: BTreeMap<HuntCount, u64>,
+}
+
+/// Something that a hunt counts over all its runs.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum HuntCount {
+    Runs,
+    Operations,
+    Faults,
+    FaultKinds,
+    Elections,
 }
 
 /// A plan's settings for the simulated lab.

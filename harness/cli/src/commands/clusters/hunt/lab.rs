@@ -11,6 +11,7 @@ use crate::commands::args::HuntArguments;
 use crate::running::machine::{self, Draws, LabSupport};
 use crate::running::planning::targets::info;
 use crate::running::scenario_file;
+use crate::search::hunt::USUAL_FLOOR;
 use crate::search::hunt::examples::RunTrouble;
 use crate::search::hunt::setup::{HuntOptions, HuntSetup, Shrinking};
 use crate::shell::failure::Failure;
@@ -168,7 +169,7 @@ fn hunt_options(arguments: &HuntArguments) -> HuntOptions<'_> {
         duration: arguments.duration,
         runs: arguments.seed_range().count,
         has_seed_range: arguments.seeds.is_some(),
-        runs_min: None,
+        floor: USUAL_FLOOR,
         keep_going: arguments.keep_going,
         shrinking: if arguments.no_shrink {
             Shrinking::Never

@@ -6,6 +6,7 @@
 use std::time::Duration;
 
 use testimony_engine::hunt::{Hunt, Length};
+use testimony_engine::plan::HuntCount;
 use testimony_engine::span;
 
 use super::HuntSetup;
@@ -34,7 +35,8 @@ impl HuntSetup<'_> {
             return first;
         }
 
-        // A hunt that brings no run to its end cannot pass, so it begins only with one that fits.
+        // A hunt that brings too few runs to their end cannot pass, so it begins only with a length
+        // of which enough fit.
         let place = last.first_seed().wrapping_add(last.runs()) % Hunt::ROUND;
         let was_too_long = last.runs() == 0 && !last.unfinished().is_empty();
         if was_too_long || !self.has_time_for(Length::of_seed(place), last, duration) {
@@ -43,7 +45,7 @@ impl HuntSetup<'_> {
         first.saturating_add(place)
     }
 
-    /// Half of the time is left for the first runs, and for the start and the end of this one.
+    /// Half of the time is left for the first runs, and for the start and the end of each run.
     fn has_time_for(&self, length: Length, last: &Results, duration: Option<Duration>) -> bool {
         let Some(duration) = duration else {
             return true;
@@ -53,6 +55,8 @@ impl HuntSetup<'_> {
         }
         let measured = last.hunt_facts().unwrap_or_default().failover;
         let failover = span::parse(&measured).unwrap_or(self.hunt.failover());
-        length.time(failover) <= duration.saturating_add(GRACE) / 2
+        let runs = self.hunt.minimums().get(&HuntCount::Runs);
+        let runs = u32::try_from(*runs.unwrap_or(&self.options.floor)).unwrap_or(u32::MAX);
+        length.time(failover).saturating_mul(runs.max(1)) <= duration.saturating_add(GRACE) / 2
     }
 }
