@@ -32,7 +32,11 @@ fn is_here() -> bool {
 /// Refuses a command that does not say what to test, as after a wrong working directory. A planted
 /// bug belongs to one target, and the simulator runs only the bundled protocols.
 pub(crate) fn require_system(draft: &Draft) -> Result<(), Failure> {
-    let is_simulated = draft.lab.as_deref().map(LabKind::of) == Some(LabKind::Sim);
+    let is_simulated = draft
+        .lab
+        .as_deref()
+        .map(LabKind::of)
+        .is_some_and(LabKind::is_simulated);
     let is_bundled = draft.bug.is_some() || is_simulated;
     let is_own = draft.system.is_some() || draft.program.is_some() || runs_a_program(draft);
     if draft.target.is_some() || is_bundled || is_own {

@@ -61,7 +61,7 @@ pub(crate) const COUNTEREXAMPLE: Kind = Kind {
 };
 
 /// Where the bytes for a path go.
-enum Destination {
+enum Sink {
     /// A regular file, which may not exist yet. The path ends in no link.
     File(PathBuf),
     /// A pipe, a device, or a descriptor that this process was given.
@@ -94,7 +94,7 @@ pub(crate) fn write(
     kind: Kind,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
 ) -> Result<(), Failure> {
-    if let Destination::File(file) = destination(path, kind)? {
+    if let Sink::File(file) = destination(path, kind)? {
         scratch::sweep(folder_of(&file));
         return write_to(&file, write);
     }
@@ -115,11 +115,11 @@ pub(crate) fn write(
 
 /// Whether a second write to `path` would follow the first, and not replace it.
 pub(crate) fn is_stream(path: &Path) -> bool {
-    matches!(locate(path), Destination::Stream)
+    matches!(locate(path), Sink::Stream)
 }
 
 /// Finds where an output goes, and refuses it if that would destroy anything but its like.
-fn destination(path: &Path, kind: Kind) -> Result<Destination, Failure> {
+fn destination(path: &Path, kind: Kind) -> Result<Sink, Failure> {
     let refusal = |why: &str, remedy| {
         Failure::usage_with_hint(anyhow!("{} {why}", path.display()), Some(remedy))
     };
@@ -137,7 +137,7 @@ fn destination(path: &Path, kind: Kind) -> Result<Destination, Failure> {
         return Err(refusal("is a folder", "name a file"));
     }
 
-    let would_replace = matches!(destination, Destination::File(_)) && existing.len() > 0;
+    let would_replace = matches!(destination, Sink::File(_)) && existing.len() > 0;
     if would_replace && !File::open(path).is_ok_and(kind.is_ours) {
         let why = format!("exists and is not {}, so it stays", kind.name);
         return Err(refusal(&why, kind.remedy));
@@ -145,9 +145,9 @@ fn destination(path: &Path, kind: Kind) -> Result<Destination, Failure> {
     Ok(destination)
 }
 
-fn locate(path: &Path) -> Destination {
+fn locate(path: &Path) -> Sink {
     if fs::metadata(path).is_ok_and(|about| !about.is_file()) {
-        return Destination::Stream;
+        return Sink::Stream;
     }
 
     // Follow the links one by one, since the last may dangle, or stand for a descriptor.
@@ -159,11 +159,11 @@ fn locate(path: &Path) -> Destination {
         }
         match fs::read_link(&path) {
             Ok(target) => path.set_file_name(target),
-            Err(_) => return Destination::File(path),
+            Err(_) => return Sink::File(path),
         }
     }
     // A loop of links ends here too, and opening it gives the error.
-    Destination::Stream
+    Sink::Stream
 }
 
 /// The start of a file as text. It is empty if the file cannot be read.
