@@ -15,7 +15,9 @@ use xxhash_rust::xxh64::Xxh64;
 use crate::files::disk;
 use crate::files::disk::output::{self, Kind};
 use crate::files::disk::scratch::ScratchFolder;
-use crate::files::run_folder::private::{NO_HASH, PrivateCopies, files_of_project, up_to_hidden};
+use crate::files::run_folder::private::{
+    NO_HASH, PrivateCopies, files_of_project, is_private_copy, up_to_hidden,
+};
 use crate::files::run_folder::project::CARRIED;
 use crate::files::run_folder::{RunEnd, RunFolder, SUMMARY};
 use crate::shell::console;
@@ -94,10 +96,13 @@ impl Contents {
                 withheld.push(Path::new(CARRIED).join(up_to_hidden(relative)));
             }
         }
-        self.left_out.extend(self.files.extract_if(.., |path| {
-            let relative = path.strip_prefix(CARRIED);
-            relative.is_ok_and(|relative| withheld.contains(path) || private.contains(relative))
-        }));
+        self.left_out.extend(
+            self.files
+                .extract_if(.., |path| match path.strip_prefix(CARRIED) {
+                    Ok(relative) => withheld.contains(path) || private.contains(relative),
+                    Err(_) => is_private_copy(run, path),
+                }),
+        );
         self.left_out.extend(withheld);
     }
 
@@ -324,10 +329,12 @@ mod tests {
         let plan = Plan::resolve(draft, &info).unwrap();
         fs::write(run.join("plan.toml"), plan.to_toml()).unwrap();
         std::os::unix::fs::symlink(".env", run.join("project/link")).unwrap();
+        let key = format!("-----BEGIN PRIVATE KEY-----\n{}", "MadeUp00".repeat(8));
+        fs::write(run.join("nodes/n1/data.pem"), key).unwrap();
         fs::set_permissions(run.join(sent[2]), fs::Permissions::from_mode(0o4744)).unwrap();
         let contents = Contents::list(&run);
         let mut bytes = Vec::new();
-        let left_out = ["project/.env", "project/link"].map(PathBuf::from);
+        let left_out = ["nodes/n1/data.pem", "project/.env", "project/link"].map(PathBuf::from);
         assert_eq!(contents.left_out, left_out);
         archive(&run, &contents.files, &mut bytes).unwrap();
         extract(&mut &bytes[..], here.path()).unwrap();

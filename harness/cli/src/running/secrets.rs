@@ -91,9 +91,10 @@ pub(crate) fn take_inherited(plan: &mut RunSpec) {
             names.extend(names_without_value(line));
         }
     }
+    // These only say where the run is made, and another machine has its own.
+    names.retain(|name| !["HOME", "PWD", "TMPDIR"].contains(&name.as_str()));
     for name in names {
-        // `$HOME` and `$PWD` say where the run is made, and another machine has its own.
-        if let Some(value) = env::var(&name).ok().filter(|value| !is_path(value)) {
+        if let Ok(value) = env::var(&name) {
             plan.inherit(&name, &value);
         }
     }

@@ -166,8 +166,8 @@ fn an_archive_or_a_regression_of_the_users_stays() {
     typed(at, "confirm runs/latest").exits_with(1);
     typed(at, "keep runs/latest").exits_with(0);
     typed(at, "keep runs/latest").exits_with(0);
-    for path in files_in(&at.join("testimony-regressions")).keys() {
-        fs::write(path, "# mine\n").unwrap();
+    for (path, kept) in files_in(&at.join("testimony-regressions")) {
+        fs::write(path, [&kept[..], b"# mine\n"].concat()).unwrap();
     }
     is_refused(at, "keep runs/latest", "so it stays");
 }

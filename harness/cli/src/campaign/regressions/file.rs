@@ -1,7 +1,7 @@
 //! The file of a regression. All but its plan stands in TOML comments, so the file is a valid plan.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use anyhow::Context;
 use testimony_engine::{Plan, RunSpec};
@@ -9,10 +9,12 @@ use xxhash_rust::xxh64::xxh64;
 
 use super::FOLDER;
 use crate::campaign::repetition::occurrences::RunsWith;
-use crate::files::disk::output::{self, Kind};
+use crate::files::disk::output::Kind;
 use crate::shell::failure::placed;
 
 const HEAD: &str = "# `testimony run` and `testimony hunt` try this plan first. Commit it.";
+/// Begins the line that names the finding.
+const FOUND: &str = "# found: ";
 /// Begins the line that says how often the plan is run.
 const RUNS: &str = "# runs:";
 /// Begins the line that says how many of those runs need each occurrence, in JSON.
@@ -22,8 +24,8 @@ const UNSHRUNK: &str = "# The plan from before shrinking, which a few more runs 
 const QUOTE: &str = "#|";
 
 pub(crate) const KIND: Kind = Kind {
-    name: "a regression that `keep` wrote",
-    is_ours: |file| output::first_line_of(file) == HEAD,
+    name: "a regression as `keep` wrote it",
+    is_ours: |file| io::read_to_string(file).is_ok_and(|text| is_unedited(&text)),
     remedy: "rename this file",
 };
 
@@ -51,10 +53,16 @@ fn portable_text(plan: &RunSpec) -> String {
     plan.to_toml()
 }
 
+/// Whether a text is a regression to which the user has added nothing, such as a comment.
+fn is_unedited(text: &str) -> bool {
+    let finding = text.lines().find_map(|line| line.strip_prefix(FOUND));
+    Regression::parse(text).is_ok_and(|kept| kept.to_text(finding.unwrap_or_default()) == text)
+}
+
 impl Regression {
     pub(crate) fn to_text(&self, finding: &str) -> String {
         let finding = finding.replace(char::is_control, " ");
-        let mut text = format!("{HEAD}\n# found: {finding}\n{RUNS} {}\n", self.runs);
+        let mut text = format!("{HEAD}\n{FOUND}{finding}\n{RUNS} {}\n", self.runs);
         if !self.needs.is_empty() {
             let needs = serde_json::to_string(&self.needs).expect("these are words and numbers");
             text += &format!("{NEEDS} {needs}\n");
@@ -70,12 +78,15 @@ impl Regression {
     }
 
     pub(super) fn read(file: &Path) -> anyhow::Result<Self> {
-        let text = fs::read_to_string(file)?;
+        Regression::parse(&fs::read_to_string(file)?)
+    }
+
+    fn parse(text: &str) -> anyhow::Result<Self> {
         let parse = |text: &str| {
             let plan = Plan::from_toml(text).and_then(RunSpec::try_from);
             plan.map_err(|error| placed(error, "the plan", text))
         };
-        let plan = parse(&text)?;
+        let plan = parse(text)?;
 
         let line_after = |start| text.lines().find_map(|line| line.strip_prefix(start));
         let runs = match line_after(RUNS) {

@@ -54,7 +54,10 @@ pub(crate) fn run(arguments: &ConvertArguments) -> Result<RunOutcome, Failure> {
         } else {
             is_conversion
         },
-        remedy: "name another file, or pass --force. A table has no room for the mark",
+        remedy: match format {
+            ConvertOutput::History(_) => "the input comes first; name another file as the output",
+            ConvertOutput::Csv => "a table has no room for the mark; --force replaces it",
+        },
     };
     let is_printed = arguments.output.as_os_str() == "-";
     if !is_printed {

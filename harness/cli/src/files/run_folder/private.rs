@@ -11,13 +11,15 @@ use testimony_box::{Project, paths};
 use testimony_engine::RunSpec;
 use testimony_engine::plan::virtual_lab::Fingerprint;
 
-use super::RunFolder;
 use super::project::{CARRIED, project_at, stand_in, within};
+use super::{PAGE, RunFolder, UNSHRUNK};
 
 /// Stands in a fingerprint for the hash of a private file, with which a reader could test guesses.
 pub(crate) const NO_HASH: &str = "secret";
-/// How much of a file is searched for a key.
-const SEARCHED_BYTES: u64 = 1 << 20;
+/// How much of a file is searched for a key at a time.
+const PIECE_BYTES: u64 = 1 << 20;
+/// A key's first line comes within so many bytes of its label, also as a string in source code.
+const KEY_START_BYTES: usize = 200;
 /// The least length of a line of a key in PEM. One of Ed25519 has 64 characters.
 const KEY_LINE_MIN: usize = 40;
 /// The permission bits by which a file's group and all other users may read it.
@@ -98,7 +100,7 @@ impl PrivateFiles {
         if self.readers & !readers_below(&self.root, &file) != 0 {
             return Some(Privacy::Closed);
         }
-        has_private_key(&start_of(&file)).then_some(Privacy::Key)
+        holds_private_key(&file).then_some(Privacy::Key)
     }
 }
 
@@ -143,6 +145,18 @@ impl PrivateCopies {
     }
 }
 
+/// Whether a file of a run's folder is a private one that a command or the user has copied there.
+pub(crate) fn is_private_copy(run: &Path, relative: &Path) -> bool {
+    // These quote only the scenario and the calls, and a pack is of no use without them.
+    let own = ["plan.toml", UNSHRUNK, PAGE, "history.jsonl"];
+    if own.iter().any(|name| relative == Path::new(name)) {
+        return false;
+    }
+    let file = run.join(relative);
+    let readers = readers_below(run, &run.join("plan.toml"));
+    readers & !readers_below(run, &file) != 0 || holds_private_key(&file)
+}
+
 /// The files of the project that a run has read, by their paths below its top, each with its hash.
 pub(crate) fn files_of_project(fingerprint: &Fingerprint) -> impl Iterator<Item = (&Path, &str)> {
     fingerprint.files.iter().filter_map(|(path, hash)| {
@@ -178,29 +192,39 @@ fn readers_below(root: &Path, path: &Path) -> u32 {
     readers
 }
 
-/// The start of a file. A file that cannot be read cannot be copied either.
-fn start_of(file: &Path) -> Vec<u8> {
-    let mut bytes = Vec::new();
-    if file.is_file() {
-        let _ = File::open(file).and_then(|file| file.take(SEARCHED_BYTES).read_to_end(&mut bytes));
+/// Whether a file of text has a private key. A file that cannot be read cannot be copied either.
+fn holds_private_key(path: &Path) -> bool {
+    // Opening a pipe would block.
+    if !path.is_file() {
+        return false;
     }
-    bytes
+    let Ok(mut file) = File::open(path) else {
+        return false;
+    };
+
+    let mut text = Vec::new();
+    while let Ok(1..) = (&mut file).take(PIECE_BYTES).read_to_end(&mut text) {
+        if text.contains(&0) {
+            return false;
+        }
+        if has_private_key(&text) {
+            return true;
+        }
+        // A key may begin at the end of this piece.
+        text.drain(..text.len().saturating_sub(2 * KEY_START_BYTES));
+    }
+    false
 }
 
 /// Whether a text has a private key in PEM, also within a string of JSON. Programs that read such
 /// keys contain the first line too, so the key itself has to follow.
 fn has_private_key(text: &[u8]) -> bool {
     const LABEL: &[u8] = b"PRIVATE KEY-----";
-    if text.contains(&0) {
-        return false;
-    }
     memmem::find_iter(text, LABEL).any(|at| {
-        let mut rest = text[at + LABEL.len()..].trim_ascii_start();
-        while let [b'\\', b'n' | b'r', after @ ..] = rest {
-            rest = after;
-        }
-        let is_base64 = |byte: &&u8| byte.is_ascii_alphanumeric() || b"+/".contains(byte);
-        rest.starts_with(b"Proc-Type:") || rest.iter().take_while(is_base64).count() >= KEY_LINE_MIN
+        let rest = &text[at + LABEL.len()..];
+        let rest = &rest[..rest.len().min(KEY_START_BYTES)];
+        let mut words = rest.split(|byte| !byte.is_ascii_alphanumeric() && !b"+/".contains(byte));
+        words.any(|word| word.len() >= KEY_LINE_MIN) || memmem::find(rest, b"DEK-Info: ").is_some()
     })
 }
 
@@ -216,7 +240,8 @@ mod tests {
         for key in [
             format!("{}\n{BODY}\n", begin("PRIVATE KEY")),
             format!("{}\r\n  {BODY}", begin("OPENSSH PRIVATE KEY")),
-            format!("{}\nProc-Type: 4,ENCRYPTED\n", begin("RSA PRIVATE KEY")),
+            format!("{}\nDEK-Info: DES-CBC,00\n", begin("RSA PRIVATE KEY")),
+            format!("KEY = ('{}\\n'\n       '{BODY}\\n'", begin("PRIVATE KEY")),
             format!(r#"{{"key":"{}\n{BODY}"}}"#, begin("EC PRIVATE KEY")),
         ] {
             assert!(has_private_key(key.as_bytes()), "{key}");
@@ -224,10 +249,24 @@ mod tests {
         for other in [
             format!("{}\n{BODY}\n", begin("CERTIFICATE")),
             format!("if line == '{}':\n    read()", begin("PRIVATE KEY")),
-            format!("\x7fELF\0{}\n{BODY}", begin("PRIVATE KEY")),
         ] {
             assert!(!has_private_key(other.as_bytes()), "{other}");
         }
+    }
+
+    #[test]
+    fn a_key_is_found_anywhere_in_a_long_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        for before in [0, PIECE_BYTES - 50, PIECE_BYTES - 20, 2 * PIECE_BYTES] {
+            let filler = "#".repeat(usize::try_from(before).unwrap());
+            let text = format!("{filler}-----BEGIN PRIVATE KEY-----\n{BODY}\n");
+            fs::write(&file, text).unwrap();
+            assert!(holds_private_key(file.path()), "{before}");
+        }
+
+        // A program may have the test keys of its libraries, and no replay can do without it.
+        fs::write(&file, format!("\0-----BEGIN PRIVATE KEY-----\n{BODY}")).unwrap();
+        assert!(!holds_private_key(file.path()));
     }
 
     #[test]

@@ -264,15 +264,17 @@ fn a_variable_that_only_a_command_names_is_a_secret_or_is_recorded() {
         system.http.read = { path = '/{key}', value = 'body', ok = 200 }\n\
         system.http.write = { method = 'PUT', path = '/{key}?{value}', ok = 200 }\n\
         system.start.command = \
-        ['sh', '-c', 'echo $API_TOKEN $HOME ${MODE:-safe} or fast {port} >&2; exit 1']";
+        ['sh', '-c', 'echo $API_TOKEN $HOME ${STORE:-a} ${MODE:-safe} or fast {port} >&2; exit 1']";
     file(at, "scenario.toml", scenario);
     let mut run = command(at);
     run.envs(ENVIRONMENT).env("MODE", "fast").env("HOME", at);
+    // A path chooses what is tested as any other value does.
+    run.env("STORE", "/bin");
     let answer = Answer::of(run.args(["run", "--lab", "process"]).output().unwrap());
     answer.exits_with(4).complains(&["${API_TOKEN} /"]);
     let plan = text_of(at, "runs/latest/plan.toml");
     assert!(
-        plan.contains("from_environment = [\"API_TOKEN\"]"),
+        plan.contains("from_environment = [\"API_TOKEN\", \"STORE\"]"),
         "{plan}"
     );
     assert!(plan.contains("[variables]\nMODE = \"fast\"\n"), "{plan}");

@@ -320,12 +320,28 @@ fn forms(value: &str, is_declared: bool) -> Vec<(String, Kind)> {
     for part in value.split_whitespace().filter(|part| *part != value) {
         forms.push((part.to_owned(), kind_of(part, Kind::Word)));
     }
+    // A server that is given an address may log the password that it has parsed from it.
+    if let Some(password) = password_in(value) {
+        let kind = if words::is_word(password) {
+            Kind::Word
+        } else {
+            Kind::Distinctive
+        };
+        forms.push((password.to_owned(), kind));
+    }
     for encoded in in_base64(value) {
         forms.push((encoded, kind_of(value, Kind::EncodedWord)));
     }
     forms.retain(|(form, _)| form.len() >= PART_LENGTH_MIN);
     forms.push((value.to_owned(), kind_of(value, Kind::Word)));
     forms
+}
+
+/// The password of an address such as `postgres://user:password@host`.
+fn password_in(value: &str) -> Option<&str> {
+    let (_, rest) = value.split_once("://")?;
+    let (login, _) = rest.rsplit_once('@')?;
+    Some(login.split_once(':')?.1)
 }
 
 /// The characters that depend on the value alone, for each of its three alignments in base64.
@@ -353,6 +369,9 @@ fn spellings(character: char) -> Vec<String> {
     let mut all = vec![
         plain,
         format!("\\{character}"),
+        // JSON within a string of JSON.
+        format!("\\\\\\{character}"),
+        url_escape.to_lowercase().replace('%', "\\x"),
         url_escape.to_lowercase(),
         url_escape,
         json_escape.to_lowercase(),
@@ -450,6 +469,19 @@ mod tests {
         assert_eq!(secret("Bearer 0a1b2c3d").redact("0a1b2c3d?"), "${S}?");
         assert!(!secret("123").occur_in("123"));
         assert_eq!(format!("{secrets:?}"), r#"{"S"}"#);
+    }
+
+    #[test]
+    fn a_value_is_found_escaped_twice_or_as_bytes_and_so_is_the_password_in_it() {
+        for (value, logged) in [
+            (r#"made"up\9"#, r#"made\\\"up\\\\9"#),
+            ("\u{e4}made-up-77", r"\xc3\xa4made-up-77"),
+            ("postgres://app:made-up-12345@host/db", "made-up-12345"),
+        ] {
+            let secrets = undeclared(value);
+            let name = secrets.values().keys().next().unwrap();
+            assert_eq!(secrets.redact(logged), placeholder(name));
+        }
     }
 
     #[test]
