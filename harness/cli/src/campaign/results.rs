@@ -183,7 +183,7 @@ impl Results {
             undecided: self.count(RunOutcome::Undecided),
             open,
             thin: self.decisive_of(thin),
-            lacks_runs: !self.missing_runs().is_empty() || !self.gaps_in_coverage().is_empty(),
+            lacks_runs: self.why_incomplete().is_some(),
             shortfalls: self.shortfalls().len() as u64,
             unpaid: self.unpaid().len() as u64,
         })
@@ -198,6 +198,15 @@ impl Results {
     /// Lists the reasons why these results are incomplete, such as an absent or unfinished shard.
     pub(crate) fn missing(&self) -> Vec<String> {
         [self.missing_runs(), self.gaps()].concat()
+    }
+
+    /// The first reason why runs or coverage are missing. Results are complete in spite of a debt.
+    pub(crate) fn why_incomplete(&self) -> Option<String> {
+        let mut reasons = self
+            .missing_runs()
+            .into_iter()
+            .chain(self.gaps_in_coverage());
+        reasons.next()
     }
 
     fn missing_runs(&self) -> Vec<String> {

@@ -82,7 +82,7 @@ pub(crate) struct RunResult {
     /// How long the cluster took to replace a leader that was cut off.
     pub(crate) failover: Option<Duration>,
     pub(crate) is_interrupted: bool,
-    /// Whether the run's own clock had stopped when its worker was told to end at once.
+    /// Whether the run had stopped advancing when its worker was told to end at once.
     #[serde(skip)]
     pub(crate) has_stood_still: bool,
     /// Whether the run aborted because the system does not store values of the plan's `value_size`.

@@ -67,9 +67,9 @@ pub(crate) const GRACE: Duration = Duration::from_secs(60);
 const HEALING_TIME: Duration = Duration::from_secs(20);
 /// How long a run that was told to end may take before it is killed.
 const KILL_AFTER: Duration = Duration::from_secs(30);
-/// A run has stopped advancing if one second of its own time has taken this many real ones. The
-/// nodes of async-raft can exchange messages in a loop, and a virtual second then takes minutes.
-const STANDSTILL_SECONDS: f64 = 30.0;
+/// A run has stopped advancing if no call has completed for this many real seconds. Its own time
+/// says nothing about that: while a node is in a loop, a virtual second may take minutes.
+const STANDSTILL_SECONDS: f64 = 60.0;
 
 impl StopRequest {
     /// The current request for a run in `lab` that has to end when `watch` reaches `end`.

@@ -75,6 +75,7 @@ fn a_hunt_draws_its_debts_first_and_does_not_pass_without_them() {
     typed(at, "hunt --seeds 40..41")
         .exits_with(4)
         .says(&["no judged run had", "`snapshot-every = "]);
+    typed(at, "merge runs/results.json --out owing").exits_with(4);
 
     // Neither shard has enough runs for the three values.
     for shard in 1..=2 {
@@ -108,6 +109,7 @@ fn a_hunt_below_its_floor_or_its_minimums_is_undecided() {
     hunt("", "--for 1ms")
         .exits_with(3)
         .says(&["1 judged seed, and a pass needs 10", "that takes --for"]);
+    typed(at, "merge runs/results.json --out merged").exits_with(3);
     hunt("runs = 1", "--for 1ms").exits_with(0);
     hunt("faults = 1, fault_kinds = 1", "--runs 1").exits_with(0);
     hunt("elections = 500", "--runs 1")

@@ -49,8 +49,11 @@ impl Results {
         Vec::from_iter(had_none.then_some(Debt::SomeFault))
     }
 
-    /// Names the unpaid debts, if there are any.
+    /// Names the unpaid debts, if there are any. A finding ends the runs, which then owe nothing.
     pub(super) fn unpaid_in_words(&self) -> Option<String> {
+        if self.count(RunOutcome::Violation) > 0 {
+            return None;
+        }
         let debts = Vec::from_iter(self.unpaid().iter().map(ToString::to_string));
         (!debts.is_empty()).then(|| {
             format!(

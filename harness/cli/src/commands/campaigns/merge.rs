@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &MergeArguments) -> Result<RunOutcome, Failure> {
 
     let outcome = present(&merged, &files, arguments.json);
     // Incomplete input is a usage error, unless there is a violation to report.
-    match merged.missing().into_iter().next() {
+    match merged.why_incomplete() {
         Some(why) if outcome != RunOutcome::Violation => Err(Failure::usage(anyhow!(why))),
         _ => Ok(outcome),
     }
@@ -76,7 +76,7 @@ fn merge_path(merger: &mut Merger, path: &Path) -> Result<Vec<String>, Failure> 
 /// Adds the messages about unreadable files to the results.
 fn record_unreadable_files(merged: &mut Results, messages: Vec<String>) {
     let has_unsharded_input = merged.accounts.iter().any(|account| account.part.of == 1);
-    if has_unsharded_input && merged.missing().is_empty() {
+    if has_unsharded_input && merged.why_incomplete().is_none() {
         // The loss would go unnoticed, so prevent a pass.
         let outcome = RunOutcome::Broken;
         merged.doubts = messages

@@ -397,7 +397,7 @@ impl<'a> Relay<'a> {
     fn end(&self, code: Option<i32>) -> ShardEnd {
         let results = self.results.as_ref();
         let outcome = results.map_or(RunOutcome::Broken, Results::outcome);
-        let is_finished = results.is_some_and(|results| results.missing().is_empty());
+        let is_finished = results.is_some_and(|results| results.why_incomplete().is_none());
         let trouble = results.and_then(|results| results.causes().into_iter().next());
         let trouble = trouble
             .map(|cause| format!("seed {}: {}", cause.smallest.seed, cause.smallest.brief()));

@@ -30,7 +30,7 @@ impl Display {
 
     /// Updates the display. The lab calls this about ten times a second.
     pub(crate) fn show(&mut self, progress: &Progress) {
-        activity::note(progress.phase, progress.elapsed);
+        activity::note(progress.phase, progress.elapsed, progress.completed);
         match &self.bar {
             Some(bar) => {
                 let passed = u64::try_from(progress.elapsed.as_millis()).unwrap_or(u64::MAX);

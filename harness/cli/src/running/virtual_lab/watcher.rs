@@ -10,12 +10,16 @@ use testimony_box::{Caller, paths};
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{Phase, RunSpec};
 
+use crate::files::tail::Tail;
 use crate::running::labs::session;
 use crate::running::warnings::Warnings;
 use crate::shell::console;
 use crate::shell::console::{Bar, PROGRESS_SECONDS, activity};
 use crate::shell::interrupts::{self, OnSecondInterrupt};
 use crate::shell::stopwatch::Stopwatch;
+
+/// What a history's line has if its call completed.
+const COMPLETED: &str = r#""type":"ok""#;
 
 pub(super) struct Watcher<'a> {
     bar: Option<Bar>,
@@ -25,6 +29,9 @@ pub(super) struct Watcher<'a> {
     length: Duration,
     /// The virtual time at which the history was first seen to have an event.
     began: Option<Duration>,
+    history: Option<Tail>,
+    /// About how many calls have completed. A line that is read in two pieces may be missed.
+    answers: u64,
     /// The warnings of the harness in the box. `None` in a second run, which would only repeat
     /// them.
     pub(super) warnings: Option<Warnings>,
@@ -42,6 +49,8 @@ impl<'a> Watcher<'a> {
             bar: Bar::of(length.as_secs()),
             length,
             began: None,
+            history: None,
+            answers: 0,
             silence: Stopwatch::start(),
             folder,
             warnings: Some(Warnings::in_file(folder.join(paths::OUTPUT))),
@@ -66,6 +75,21 @@ impl<'a> Watcher<'a> {
         }
     }
 
+    /// Counts the completed calls that the history has gained.
+    fn count_answers(&mut self) {
+        if self.history.is_none() && self.began.is_some() {
+            self.history = Tail::open(&self.folder.join("history.jsonl")).ok();
+        }
+        let Some(history) = &mut self.history else {
+            return;
+        };
+        // The judge reports a history that cannot be read.
+        let _ = history.read(|bytes| {
+            self.answers += String::from_utf8_lossy(bytes).matches(COMPLETED).count() as u64;
+            Ok(false)
+        });
+    }
+
     pub(super) fn tell_warnings(&mut self) {
         for line in self.warnings.iter_mut().flat_map(Warnings::fresh) {
             let line = line.replace(paths::FOLDER, &self.folder.display().to_string());
@@ -76,7 +100,8 @@ impl<'a> Watcher<'a> {
 
 impl Caller for Watcher<'_> {
     fn elapsed(&mut self, elapsed: Duration) -> u32 {
-        activity::note(self.phase(elapsed), elapsed);
+        self.count_answers();
+        activity::note(self.phase(elapsed), elapsed, self.answers);
         if let Some(bar) = &self.bar {
             let seconds = elapsed.as_secs();
             bar.show(seconds, format!("{seconds} s of virtual time"));

@@ -453,7 +453,7 @@ fn mark_if_cut_short(run: &mut RunResult, is_out_of_time: bool) {
     // Single steps make the sample slow.
     let has_stood_still = run.has_stood_still && run.id.first_run != Some(FirstRun::Sample);
     if is_out_of_time && has_stood_still {
-        let why = "the run's virtual time had stopped: look in its nodes' output for a loop";
+        let why = "no call had completed for a minute: look in the nodes' output for a loop";
         run.cause = Some((RunOutcome::Broken.name().to_owned(), why.to_owned()));
         run.settlement = Some(Settlement::CutShort);
     } else if is_out_of_time && run.is_open() {

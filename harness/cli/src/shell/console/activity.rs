@@ -1,6 +1,7 @@
 //! Passes on what a run in a worker process is doing, so that a command's progress can say it.
 //!
 //! The worker keeps one sentence in a file, and its parent reads that when it shows progress.
+//! A second line changes whenever the run advances.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -35,7 +36,8 @@ pub(crate) fn report_to(file: PathBuf) {
 }
 
 /// Notes the phase of this process's run. `elapsed` is on the run's clock, which may be virtual.
-pub(crate) fn note(phase: Phase, elapsed: Duration) {
+/// `answers` rises as calls complete.
+pub(crate) fn note(phase: Phase, elapsed: Duration, answers: u64) {
     let doing = match phase {
         Phase::Starting => "waits for its cluster to serve",
         Phase::WarmUp | Phase::Faults => "is calling the nodes",
@@ -51,8 +53,13 @@ pub(crate) fn note(phase: Phase, elapsed: Duration) {
     if let Some(file) = &activities.own_file
         && activities.own_words != words
     {
+        // Only the clock can advance while a cluster starts, or if the lab sees no calls.
+        let advance = match answers {
+            0 => format!("{} s", elapsed.as_secs()),
+            _ => answers.to_string(),
+        };
         // Without the file, the progress only says less.
-        let _ = fs::write(file, &words);
+        let _ = fs::write(file, format!("{words}\n{advance}"));
         activities.own_words = words;
     }
 }
@@ -60,7 +67,7 @@ pub(crate) fn note(phase: Phase, elapsed: Duration) {
 /// Makes [`describe_oldest_run`] read a worker's file, until this is dropped.
 pub(crate) struct WatchedFile {
     path: PathBuf,
-    words: String,
+    advance: String,
     since_change: Stopwatch,
     since_reading: Stopwatch,
 }
@@ -70,20 +77,21 @@ impl WatchedFile {
         activities().watched.push(file.to_owned());
         WatchedFile {
             path: file.to_owned(),
-            words: String::new(),
+            advance: String::new(),
             since_change: Stopwatch::start(),
             since_reading: Stopwatch::start(),
         }
     }
 
-    /// For how many real seconds the run has stayed in one second of its own time. It has to be
-    /// asked all the time.
+    /// For how many real seconds the run has not advanced. It has to be asked all the time.
     pub(crate) fn measure_standstill(&mut self) -> f64 {
         if self.since_reading.seconds() >= 1.0 {
             self.since_reading = Stopwatch::start();
-            let words = fs::read_to_string(&self.path).unwrap_or_default();
-            if words != self.words {
-                self.words = words;
+            let text = fs::read_to_string(&self.path).unwrap_or_default();
+            if let Some((_, advance)) = text.split_once('\n')
+                && advance != self.advance
+            {
+                advance.clone_into(&mut self.advance);
                 self.since_change = Stopwatch::start();
             }
         }
@@ -100,8 +108,9 @@ impl Drop for WatchedFile {
 /// What the run is doing that has gone on for longest, as a clause to append to a line of progress.
 pub(crate) fn describe_oldest_run() -> String {
     let oldest = activities().watched.first().cloned();
-    match oldest.and_then(|file| fs::read_to_string(file).ok()) {
-        Some(words) if !words.is_empty() => format!("; {words}"),
-        _ => String::new(),
+    let text = oldest.and_then(|file| fs::read_to_string(file).ok());
+    match text.unwrap_or_default().split_once('\n') {
+        Some((words, _)) => format!("; {words}"),
+        None => String::new(),
     }
 }
