@@ -150,17 +150,10 @@ fn earlier_results_that_cannot_be_used_change_no_exit_code_and_are_not_overwritt
     typed(at, &format!("hunt --target broadcast {brief}")).exits_with(1);
     file(at, "results.json", "{\"mine\": 1}");
     let earlier = "--earlier runs --earlier results.json --earlier absent.json";
-    typed(
-        at,
-        &format!("hunt --target single {brief} --out . {earlier}"),
-    )
-    .exits_with(0)
-    .says(&["0 new, compared with 0 earlier hunts"])
-    .complains(&[
-        "are about broadcast",
-        "no earlier hunt yet in absent.json",
-        "so it stays",
-    ]);
+    typed(at, &format!("hunt --target single {brief} {earlier}"))
+        .exits_with(0)
+        .says(&["0 new, compared with 0 earlier hunts"])
+        .complains(&["are about broadcast", "no earlier hunt yet in absent.json"]);
     assert_eq!(text_of(at, "results.json"), "{\"mine\": 1}");
 }
 

@@ -77,7 +77,7 @@ fn each_object_is_documented_and_its_next_command_runs() {
     assert!(follow(&at.join(path), &stored)["operations"].as_u64() < Some(10));
     let hunt = object_of(at, &format!("hunt {red} --no-shrink"));
     assert_eq!(
-        object_of(at, "merge runs/results.json --json")["next"],
+        object_of(at, "merge runs/results.json --out merged --json")["next"],
         hunt["next"]
     );
     for line in ["init", "doctor", "manual hunt", "man", "completions bash"] {
