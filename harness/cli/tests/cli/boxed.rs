@@ -234,7 +234,8 @@ fn a_bundled_target_inherits_the_variables_that_its_scenario_names() {
 fn the_doctor_says_in_one_line_why_a_machine_cannot() {
     let Some(folder) = workplace() else { return };
     // The limit is that of the test's own namespace.
-    let script = "echo 0 >/proc/sys/user/max_user_namespaces; $0 doctor; $0 run --lab virtual";
+    let script = "echo 0 >/proc/sys/user/max_user_namespaces; $0 doctor; \
+                  $0 run --target raft --lab virtual";
     let mut command = unshared(env!("CARGO_BIN_EXE_testimony").as_ref(), script);
     let answer = Answer::of(command.current_dir(&folder).output().unwrap()).exits_with(4);
     let answer = answer.says(&[
