@@ -130,7 +130,7 @@ fn parse_or_exit(words: &[OsString]) -> Arguments {
         && !error.use_stderr()
         && lost.kind() != std::io::ErrorKind::BrokenPipe
     {
-        eprintln!("error: standard output cannot be written: {lost}");
+        console::tell(&format!("error: standard output cannot be written: {lost}"));
         std::process::exit(RunOutcome::Broken.exit_code().into());
     }
     std::process::exit(error.exit_code())

@@ -23,7 +23,7 @@ const LITTLE_ROOM: &str = "trap '' XFSZ; ulimit -f 4";
 
 /// A folder with a history, a scenario, a red run and a hunt's results.
 fn project() -> TempDir {
-    let folder = tempdir().unwrap();
+    let folder = tempdir().expect("a temporary folder");
     let at = folder.path();
     file(at, "lost.jsonl", LOST_WRITE);
     file(at, "raft.toml", "target = \"raft\"\nlab = \"sim\"\n");
@@ -37,12 +37,12 @@ fn project() -> TempDir {
 /// Every file below a folder, with its bytes.
 fn files_in(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut files = BTreeMap::new();
-    for entry in fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
+    for entry in fs::read_dir(folder).expect("the folder is there") {
+        let path = entry.expect("the folder can be read").path();
         if path.is_dir() {
             files.extend(files_in(&path));
         } else {
-            files.insert(path.clone(), fs::read(path).unwrap());
+            files.insert(path.clone(), fs::read(path).expect("the file can be read"));
         }
     }
     files
