@@ -16,6 +16,7 @@ use crate::running::warnings::Warnings;
 use crate::shell::console;
 use crate::shell::console::{Bar, PROGRESS_SECONDS, activity};
 use crate::shell::interrupts::{self, OnSecondInterrupt};
+use crate::shell::program;
 use crate::shell::stopwatch::Stopwatch;
 
 /// What a history's line has if its call completed.
@@ -75,9 +76,9 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// Counts the completed calls that the history has gained.
+    /// Counts the completed calls that the history has gained, if a parent process asks.
     fn count_answers(&mut self) {
-        if self.history.is_none() && self.began.is_some() {
+        if self.history.is_none() && self.began.is_some() && program::is_delegate() {
             self.history = Tail::open(&self.folder.join("history.jsonl")).ok();
         }
         let Some(history) = &mut self.history else {
