@@ -144,6 +144,17 @@ fn a_panic_about_a_broken_connection_is_only_a_warning() {
     }
 }
 
+/// n2 answers its status, but has not served in the 15 s since the last heal.
+fn silence_of_n2() -> Silence {
+    Silence {
+        nodes: vec![n(2)],
+        unanswering: Vec::new(),
+        recovery: 15 * SECOND,
+        is_interrupted: false,
+        may_be_overload: false,
+    }
+}
+
 #[test]
 fn a_busy_machine_does_not_excuse_prompt_refusals_beside_a_node_that_serves() {
     for (do_others_serve, excuse) in [(true, None), (false, Some(Excuse::Starved))] {
@@ -160,13 +171,7 @@ fn a_busy_machine_does_not_excuse_prompt_refusals_beside_a_node_that_serves() {
         }
         let starved = BTreeMap::from([(n(2), Scheduling::Starved)]);
         monitor.scheduled(1_000 * SECOND, &starved);
-        let silence = Silence {
-            nodes: vec![n(2)],
-            unanswering: Vec::new(),
-            recovery: 15 * SECOND,
-            is_interrupted: false,
-            may_be_overload: false,
-        };
+        let silence = silence_of_n2();
         assert_eq!(monitor.not_recovered(at(1_000), &silence), None);
         assert_eq!(monitor.findings()[0].excuse, excuse);
     }
@@ -489,13 +494,7 @@ fn a_panic_after_which_a_node_never_serves_is_a_crash_however_busy_the_machine_i
         monitor.await_recovery(at(10));
         let starved = BTreeMap::from([(n(2), Scheduling::Starved)]);
         monitor.scheduled(200 * SECOND, &starved);
-        let silence = Silence {
-            nodes: vec![n(2)],
-            unanswering: Vec::new(),
-            recovery: 15 * SECOND,
-            is_interrupted: false,
-            may_be_overload: false,
-        };
+        let silence = silence_of_n2();
         assert!(monitor.not_recovered(at(30), &silence).is_some());
         assert_eq!(monitor.not_recovered(at(210), &silence), None);
         let found = monitor.findings();
