@@ -1,16 +1,23 @@
-//! The gate of hunts: no correct protocol is accused, every planted bug is found, and the README's
-//! first steps are green. All seeds are fixed, so that it cannot fail by chance.
+//! The gate of hunts: no correct protocol is accused, every planted bug is found, no mistake of a
+//! small store or of its test passes, and the README's first steps are green. All seeds are fixed,
+//! so that it cannot fail by chance.
+
+mod mistakes;
+pub(crate) mod store;
+pub(crate) mod store_client;
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
+use tempfile::TempDir;
 
 use crate::launcher::{self, Ended, Launch, PASS, VIOLATION};
 use crate::measure::campaigns::{targets, text};
 use crate::measure::hunts::CORRECT;
 use crate::toolbox;
+use mistakes::{SCENARIO, Switch, TRIALS, Trial};
 
 /// How the README's first command begins. Our program's arguments follow.
 const CARGO_RUN: &str = "cargo run --release -- ";
@@ -20,8 +27,8 @@ const SEEDS_OF_NEXT: &str = "7000..7300";
 /// The seeds within which each planted bug has to show. The rarest needs about 200 on average.
 const SEEDS_OF_BUGS: &str = "0..2000";
 
-/// Runs all parts, and fails at the end if any has failed.
-pub(crate) fn run() -> Result<()> {
+/// Runs all parts, or only those of the small store. It fails at the end if any has failed.
+pub(crate) fn run(is_store_only: bool) -> Result<()> {
     let program = launcher::absolute(&toolbox::testimony_binary()?)?;
     let root = toolbox::target_folder().join("gate");
     if root.exists() {
@@ -29,17 +36,14 @@ pub(crate) fn run() -> Result<()> {
     }
     let gate = Gate { program, root };
 
-    let mut results = vec![gate.follow_readme()];
-    for protocol in &CORRECT {
-        results.push(gate.hunt_correct(protocol.name, protocol.gate_seeds, protocol.broken_max));
+    let mut results = Vec::new();
+    // The store needs the virtual lab.
+    if cfg!(target_os = "linux") {
+        results.extend(gate.try_all_mistakes()?);
     }
-    for target in targets(&gate.program)? {
-        let bugs = target["bugs"].as_array().into_iter().flatten();
-        for bug in bugs.filter_map(Value::as_str) {
-            results.push(gate.hunt_bug(bug, &[]));
-            // The audit sees most bugs first, and would hide that clients no longer meet them.
-            results.push(gate.hunt_bug(bug, &["--no-audit"]));
-        }
+    if !is_store_only {
+        results.push(gate.follow_readme());
+        results.extend(gate.hunt_protocols()?);
     }
 
     let parts = results.len();
@@ -64,6 +68,74 @@ struct Gate {
 }
 
 impl Gate {
+    /// Tests the small store with each mistake and without, two tests at a time.
+    fn try_all_mistakes(&self) -> Result<Vec<Result<()>>> {
+        let mut tests = Vec::new();
+        for trial in TRIALS {
+            tests.push((trial, None, PASS));
+            for (switch, code) in trial.rows {
+                tests.push((trial, Some(switch), *code));
+            }
+        }
+
+        let halves = toolbox::side_by_side([0, 1], |first| {
+            let mut results = Vec::new();
+            for (trial, switch, code) in tests.iter().skip(first).step_by(2) {
+                results.push(self.try_store(trial, *switch, *code));
+            }
+            Ok(results)
+        })?;
+        Ok(halves.into_iter().flatten().collect())
+    }
+
+    /// Tests the small store with at most one mistake, in a folder that no other test has used.
+    fn try_store(&self, trial: &Trial, switch: Option<&Switch>, expected: i32) -> Result<()> {
+        let xtask = Value::from(std::env::current_exe()?.to_string_lossy());
+        let mut scenario = [SCENARIO, trial.access].concat();
+        let mut command = trial.command.to_owned();
+        match switch {
+            Some(Switch::Server(mistake)) => command += &format!(" --set MISTAKE={mistake}"),
+            Some(Switch::Scenario(right, wrong)) => scenario = scenario.replace(right, wrong),
+            Some(Switch::Command(right, wrong)) => command = command.replace(right, wrong),
+            None => {}
+        }
+
+        fs::create_dir_all(&self.root)?;
+        let folder = TempDir::with_prefix_in("store-", &self.root)?.keep();
+        let scenario = scenario.replace("XTASK", &xtask.to_string());
+        fs::write(folder.join("store.toml"), scenario)?;
+        let ended = self.call(&folder, &Vec::from_iter(command.split(' ')))?;
+        ensure!(
+            ended.code == Some(expected),
+            "`{command}` with {switch:?} has to exit with {expected}, in {}:\n{}{}",
+            folder.display(),
+            ended.log,
+            ended.stdout
+        );
+        Ok(())
+    }
+
+    /// Hunts each correct protocol and each planted bug, and returns the result of each hunt.
+    fn hunt_protocols(&self) -> Result<Vec<Result<()>>> {
+        let mut results = Vec::new();
+        for protocol in &CORRECT {
+            results.push(self.hunt_correct(
+                protocol.name,
+                protocol.gate_seeds,
+                protocol.broken_max,
+            ));
+        }
+        for target in targets(&self.program)? {
+            let bugs = target["bugs"].as_array().into_iter().flatten();
+            for bug in bugs.filter_map(Value::as_str) {
+                results.push(self.hunt_bug(bug, &[]));
+                // The audit sees most bugs first, and would hide that clients no longer meet them.
+                results.push(self.hunt_bug(bug, &["--no-audit"]));
+            }
+        }
+        Ok(results)
+    }
+
     /// Types the README's first command in an empty folder, and then the hunt that it names.
     fn follow_readme(&self) -> Result<()> {
         let readme = fs::read_to_string(toolbox::root().join("README.md"))?;
@@ -129,7 +201,7 @@ impl Gate {
     }
 
     /// Calls the program in the folder of a part, and tells how that ended.
-    fn call(&self, part: &str, words: &[&str]) -> Result<Ended> {
+    fn call(&self, part: impl AsRef<Path>, words: &[&str]) -> Result<Ended> {
         let folder = self.root.join(part);
         fs::create_dir_all(&folder).with_context(|| folder.display().to_string())?;
         let mut launch = Launch::new(&self.program)?;

@@ -39,11 +39,21 @@ enum Task {
     /// slow ones. Changes no source file.
     Verify,
     /// Hunt with fixed seeds, and fail if a correct protocol is accused, a planted bug is missed,
-    /// or the README's first steps do not pass.
+    /// a small store passes with a mistake, or the README's first steps do not pass.
     ///
     /// It takes about five minutes on two cores. TESTIMONY names the program; without it, a release
     /// is built.
-    Gate,
+    Gate {
+        /// Only test the small store, which takes under a minute.
+        #[arg(long)]
+        store: bool,
+    },
+    /// For the gate: be a node of its store.
+    #[command(hide = true)]
+    Store(gate::store::StoreNode),
+    /// For the gate: be the client program of its store.
+    #[command(hide = true)]
+    StoreClient,
     /// Format, and apply clippy's fixes.
     Fix,
     /// Fail if a crate or a module imports one that is not below it.
@@ -154,7 +164,9 @@ fn run(task: &Task) -> Result<ExitCode> {
     let done = match task {
         // Check or fix the source code.
         Task::Verify => verify::run(),
-        Task::Gate => gate::run(),
+        Task::Gate { store } => gate::run(*store),
+        Task::Store(node) => node.serve(),
+        Task::StoreClient => gate::store_client::serve(),
         Task::Fix => fix(),
         Task::Layers => layers::check(),
         Task::Tidy => tidy::check(),
