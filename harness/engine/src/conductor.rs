@@ -240,6 +240,7 @@ impl Conductor {
         let mut commands = self.handle_signal(signal);
         self.follow_excuses();
         self.advance(&mut commands);
+        self.monitor.observations().failover = self.injections.failover();
         self.monitor_commands(&commands);
         commands.extend(self.arm());
         commands

@@ -22,6 +22,7 @@ mod template;
 use serde::{Deserialize, Serialize};
 
 pub use access::{ClientProgram, Connection};
+pub(crate) use answers::status_in;
 pub use answers::{Answers, Condition, Heard, Meaning, Place, is_misread};
 pub use api::{Api, Operation};
 pub use description::Description;

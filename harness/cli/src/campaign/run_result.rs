@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::FindingKind;
-use testimony_engine::hunt::{Length, Served, failover_in};
-use testimony_engine::proof::Unchecked;
+use testimony_engine::hunt::{Debt, Length, Served, failover_in};
+use testimony_engine::proof::{FailoverRecord, Unchecked};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{CodeSample, NodeName, Recovery, RunSpec, RunSummary};
 use testimony_report::{HarmKind, Report, RunFacts, RunOutcome, Violation, counted};
@@ -81,6 +81,7 @@ pub(crate) struct RunResult {
     pub(crate) virtual_micros: u64,
     /// How long the cluster took to replace a leader that was cut off.
     pub(crate) failover: Option<Duration>,
+    pub(crate) failover_record: Option<FailoverRecord>,
     pub(crate) is_interrupted: bool,
     /// Whether the run had stopped advancing when its worker was told to end at once.
     #[serde(skip)]
@@ -165,6 +166,7 @@ impl RunResult {
             coverage: OwnCoverage::default(),
             virtual_micros: 0,
             failover: None,
+            failover_record: None,
             sample: None,
             log: BTreeSet::new(),
             rendered: None,
@@ -227,8 +229,18 @@ impl RunResult {
     }
 
     /// Marks the debts as paid that this run has had, if it is the judged run of a hunt's seed. The
-    /// first runs have too few faults to test anything.
+    /// first runs have too few faults to test anything but a failover.
     pub(crate) fn pay(&self, debts: &mut Debts) {
+        match self.failover_record {
+            Some(FailoverRecord::Seen) if self.is_judged() => {
+                debts.paid.insert(Debt::Failover);
+            }
+            Some(FailoverRecord::Missed(_)) if debts.requires_failover => {
+                debts.owed.insert(Debt::Failover);
+            }
+            _ => {}
+        }
+
         let Some(drawn) = &self.drawn else { return };
         if !self.is_judged() || self.id.first_run.is_some() {
             return;
@@ -352,6 +364,7 @@ impl RunResult {
             served: run.served,
             has_unlisted_probes: run.ending.observations.has_unlisted_probes,
             log: std::mem::take(&mut run.log),
+            failover_record: run.ending.observations.failover,
             ..RunResult::broken(id, String::new())
         }
     }
@@ -418,6 +431,7 @@ impl RunResult {
             violations: report.separate_violations(),
             summary: run.map(|run| run.summary.clone()).unwrap_or_default(),
             failover: run.and_then(|run| failover_in(run.injections, run.status)),
+            failover_record: run.and_then(|run| run.ending?.observations.failover),
             ..RunResult::broken(id, String::new())
         }
     }

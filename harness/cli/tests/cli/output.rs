@@ -88,16 +88,10 @@ fn the_text_and_the_json_of_a_pass_have_the_same_warnings() {
     let run = "run --time-limit 50s";
     let text = typed(at, run).exits_with(0);
     let warnings: Vec<String> = serde_json::from_value(object(at, run)["warnings"].take()).unwrap();
-    let [of_report, of_command, of_one_pass] = &warnings[..] else {
+    let [of_command, of_one_pass] = &warnings[..] else {
         panic!("{warnings:?}");
     };
-    assert!(
-        of_report.starts_with("No failover was tested"),
-        "{of_report}"
-    );
-    let text = text
-        .says(&[&format!("Warning: {of_report}")])
-        .complains(&[&format!("warning: {of_command}"), of_one_pass]);
+    let text = text.complains(&[&format!("warning: {of_command}"), of_one_pass]);
     assert!(
         of_one_pass.contains("this run tried pause"),
         "{of_one_pass}"
@@ -107,7 +101,7 @@ fn the_text_and_the_json_of_a_pass_have_the_same_warnings() {
             .to_lowercase()
             .matches("warning: ")
             .count(),
-        2
+        1
     );
 }
 

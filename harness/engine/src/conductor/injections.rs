@@ -130,9 +130,10 @@ pub(super) struct Injections {
     /// left out for that.
     pub(super) too_soon: Vec<FaultKind>,
     pub(super) spaced_out: u64,
-    /// The state for prolonging faults until the cluster has reacted. `None` if every fault keeps
-    /// its planned length.
+    /// Watches for failovers, and prolongs the planned faults until the cluster has reacted.
     pacing: Option<tempo::Pacing>,
+    /// How far a schedule without a clock of its own was moved since the last step.
+    postponed: Duration,
     strikes: Strikes,
     pub(super) hold: Hold,
     declared: DeclaredFaults,
@@ -163,7 +164,8 @@ impl Injections {
             needs_restart: plan.keys().findings.needs_restart.clone(),
             too_soon: Vec::new(),
             spaced_out: 0,
-            pacing: None,
+            pacing: tempo::Pacing::of(plan),
+            postponed: Duration::ZERO,
             strikes: Strikes::new(plan),
             hold: Hold::default(),
             declared: plan.declared_faults(),

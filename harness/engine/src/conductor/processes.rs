@@ -8,6 +8,7 @@ use crate::chance::Chance;
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::plan::RunSpec;
 use crate::units::nanos::Nanos;
+use crate::workload::steps::only_reads;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
@@ -29,6 +30,16 @@ pub(super) struct OpenCall {
     pub(super) purpose: Purpose,
     /// How many calls were under way when it began, itself included.
     pub(super) among: u32,
+    /// Whether it has overlapped a call with which it may conflict.
+    pub(super) is_contended: bool,
+}
+
+impl OpenCall {
+    /// Any update may take a lock that `other` needs, and so may a read of its key.
+    fn may_obstruct(&self, other: &OpenCall) -> bool {
+        let has_same_key = self.call.key == other.call.key;
+        self.purpose != Purpose::Subscription && (has_same_key || !only_reads(&self.call))
+    }
 }
 
 /// A process that is ready to call, and the node it asks.
@@ -157,14 +168,19 @@ impl Processes {
 
     pub(super) fn begin(&mut self, caller: &Caller, call: &Call, now: Nanos, purpose: Purpose) {
         self.idle.retain(|slot| *slot != caller.slot);
-        let open = OpenCall {
+        let mut open = OpenCall {
             slot: caller.slot,
             node: caller.node.clone(),
             call: call.clone(),
             invoked_at: now,
             purpose,
             among: self.open_count() + 1,
+            is_contended: false,
         };
+        for other in self.open.values_mut() {
+            open.is_contended = open.is_contended || other.may_obstruct(&open);
+            other.is_contended = other.is_contended || open.may_obstruct(other);
+        }
         let before = self.open.insert(caller.process, open);
         assert!(
             before.is_none(),

@@ -33,9 +33,8 @@ impl Conductor {
         self.plan.recovery = limits.recovery;
         self.plan.final_reads = limits.final_reads;
         self.injections.stretch(&limits);
-        if let Some(tempo) = &self.tempo {
-            self.injections.follow(tempo.clone(), limits.recovery);
-        }
+        let tempo = self.tempo.clone().unwrap_or_default();
+        self.injections.follow(tempo, limits.recovery);
         self.monitor.in_real_time(first_start);
         self.load.follows_time_outs = true;
         self.real_time = Some(RealTime {

@@ -12,9 +12,12 @@ const CALM_TIME: Duration = Duration::from_secs(3);
 
 impl Hunt {
     /// The runs that measure the time to replace a leader, each with a longer fault than the last.
-    /// There are none if the scenario gives that time, or allows no fault that deposes a leader.
+    /// There are none if the scenario gives that time, or allows no fault that deposes a leader,
+    /// or if the leader is fixed.
     pub fn first_runs(&self, seed: u64) -> Vec<Draft> {
-        if self.keys.failover.is_none() && !self.target.leaderless {
+        let profile = self.target.profile_of(self.usual.mode.as_deref());
+        let elects = !self.target.leaderless && !self.scenario.has_fixed_leader(&profile);
+        if self.keys.failover.is_none() && elects {
             let runs = self.deposing_runs(seed);
             runs.into_iter().map(Draft::from).collect()
         } else {

@@ -98,6 +98,9 @@ impl Hunt {
         scenario.draft.seed = Some(0);
         let baseline = scenario.clone().resolve(&target)?;
 
+        // Many runs have faults that are meant to be too short, so only the hunt owes a failover.
+        scenario.keys.require_failover = Some(false);
+
         // If the scenario excuses failures around faults, dense faults would excuse the whole run.
         leave_time_to_judge_between_faults(&mut scenario);
 

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use super::draft::{Draft, NemesisDraft, WorkloadDraft};
 use super::spec::{RunSpec, own_test};
-use super::{Plan, PlanError, PlannedInjection, RunProfile, Scenario, TargetInfo, VERSION, compat};
+use super::{
+    Plan, PlanError, PlannedInjection, RunProfile, Scenario, TargetInfo, Tempo, VERSION, compat,
+};
 use crate::cluster::place::ClientPlace;
 use crate::fault::{Fault, FaultKind};
 use crate::finding::TakeAway;
@@ -114,7 +116,33 @@ impl Scenario {
         if !sets_fault_durations(&self.draft) {
             spec.measure_tempo();
         }
+        self.settle_failover(spec, profile, target);
         Ok(())
+    }
+
+    /// Whether the target or the scenario says that no other node ever takes over.
+    pub(crate) fn has_fixed_leader(&self, profile: &RunProfile) -> bool {
+        profile.has_fixed_leader || self.keys.tempo == Some(Tempo::default())
+    }
+
+    /// Writes into the plan whether its run owes a failover, and whether its faults wait for that.
+    /// A plan lists its faults, so it could not be told from one whose user has timed them.
+    fn settle_failover(&self, spec: &mut RunSpec, profile: &RunProfile, target: &TargetInfo) {
+        let is_drawn = self.draft.injections.is_none();
+        let is_usual = is_drawn && !self.has_fixed_leader(profile) && !spec.injections.is_empty();
+        let has_rivals = !target.leaderless && spec.nodes > 1;
+        let is_required = has_rivals && self.keys.require_failover.unwrap_or(is_usual);
+
+        // The profile of a planted bug has chosen its lengths too.
+        let may_wait = if is_drawn {
+            !sets_fault_durations(&self.draft) && self.draft.bug.is_none()
+        } else {
+            self.keys.awaits_failover
+        };
+        spec.change_keys(|keys| {
+            keys.require_failover = is_required.then_some(true);
+            keys.awaits_failover = is_required && may_wait;
+        });
     }
 
     /// Validates a plan again now that it has its faults, and checks that the target supports them.

@@ -80,6 +80,8 @@ pub struct RunProfile {
     pub recovery: Option<Duration>,
     /// Settings of the target.
     pub settings: BTreeMap<String, String>,
+    /// Whether no other node ever replaces the leader, so that a run owes no failover.
+    pub has_fixed_leader: bool,
 }
 
 impl RunProfile {
@@ -97,6 +99,7 @@ impl RunProfile {
             rate: over.rate.or(self.rate),
             recovery: over.recovery.or(self.recovery),
             settings,
+            has_fixed_leader: over.has_fixed_leader || self.has_fixed_leader,
         }
     }
 }

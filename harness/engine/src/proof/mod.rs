@@ -10,7 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::node::NodeName;
 pub use excuse::{Blame, Excuse, Sign};
-pub use observations::{CalmCalls, LoweredLoad, MajorityRecord, Observations, Unchecked};
+pub use observations::{
+    CalmCalls, FailoverRecord, LoweredLoad, MajorityRecord, Observations, Unchecked,
+};
 
 /// One thing that a run has to show before it passes. Later releases may add more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

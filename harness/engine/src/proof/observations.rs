@@ -18,6 +18,15 @@ pub struct Observations {
     /// The same for single keys, by their text, if their calls have failed again and again.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub calm_calls_of_keys: BTreeMap<String, BTreeMap<String, CalmCalls>>,
+    /// The same for the calls that had nothing to conflict with, if those keep failing.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub uncontended_calls: BTreeMap<String, CalmCalls>,
+    /// The HTTP statuses with which calls have failed, by the name of their function.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub error_statuses: BTreeMap<String, BTreeSet<u16>>,
+    /// What came of the planned faults that took the leader away, if there were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failover: Option<FailoverRecord>,
     /// Whether every digest of a replica was the same from the first read to the last.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_constant_digest: bool,
@@ -60,6 +69,16 @@ pub struct Observations {
     /// What the run could not look at.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<Unchecked>,
+}
+
+/// Whether a run has replaced a leader.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum FailoverRecord {
+    Seen,
+    /// No other node led, although a fault kept the leader from a majority for this long.
+    Missed(Nanos),
 }
 
 /// The result of taking nodes away.
@@ -132,7 +151,8 @@ pub struct CalmCalls {
     /// How many of the `failed` calls came after the function's last completion.
     pub failed_at_end: u64,
     /// How many of the `failed` calls were refused at once by a node that had just completed that
-    /// function. An outage counts once for each node, however many calls it fails.
+    /// function. An outage counts once for each node, however many calls it fails. Among
+    /// uncontended calls it counts once in all.
     pub relapses: u64,
     /// If the function did not complete for a whole patience, how many calls failed in that time.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -191,6 +191,11 @@ impl Misreading {
     }
 }
 
+/// The HTTP status that a recorded error has for its code, such as `status-503`.
+pub(crate) fn status_in(error: &str) -> Option<u16> {
+    error.strip_prefix("status-")?.parse().ok()
+}
+
 /// Whether a recorded error says that an answer is not as the user says.
 pub fn is_misread(error: &str) -> bool {
     let all = [

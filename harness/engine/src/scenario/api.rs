@@ -177,6 +177,16 @@ impl Operation {
         meaning(&self.table(), heard)
     }
 
+    /// Whether any of its answers has this status.
+    #[doc(hidden)]
+    pub fn lists(&self, status: u16) -> bool {
+        let mut conditions = self
+            .table()
+            .into_iter()
+            .flat_map(|(_, answers)| &answers.any);
+        conditions.any(|condition| condition.status == status)
+    }
+
     /// This operation, with the values of one request for the placeholders in its JSON pointers.
     #[must_use]
     pub fn asked_with(&self, placeholder_value: &dyn Fn(&str) -> String) -> Operation {

@@ -86,6 +86,37 @@ fn a_system_that_never_fails_over_is_waited_for_once_unless_the_plan_insists() {
 }
 
 #[test]
+fn a_run_that_owes_a_failover_waits_for_the_first_only() {
+    let faults = [(0.0, KILL_LEADER), (4.0, KILL_LEADER)];
+    let owed = listed("require_failover = true\nawaits_failover = true", &faults);
+    let outcome = run(&owed, 3, 0);
+    assert_eq!([1, 2].map(|id| lasted(&outcome, id).as_secs()), [4, 1]);
+}
+
+#[test]
+fn a_plan_says_whether_its_run_owes_a_failover_and_waits_for_it() {
+    let keys_of = |text: &str| {
+        let plan = resolve(Draft::from_toml(text).unwrap());
+        let stored = resolve(Draft::from_toml(&plan.to_toml()).unwrap());
+        assert_eq!(stored, plan);
+        let keys = RunSpec::of(&plan).keys().clone();
+        (keys.require_failover.is_some(), keys.awaits_failover)
+    };
+    let listed = format!("[[injections]]\nat = '0s'\nduration = '1s'\n{KILL_LEADER}");
+    for (keys, expected) in [
+        ("", (true, true)),
+        ("nemesis.duration = '1s..2s'", (true, false)),
+        ("nemesis = 'none'", (false, false)),
+        ("tempo.measured = false", (false, false)),
+        ("require_failover = false", (false, false)),
+        (&listed, (false, false)),
+        (&format!("require_failover = true\n{listed}"), (true, false)),
+    ] {
+        assert_eq!(keys_of(&format!("seed = 1\n{keys}")), expected, "{keys}");
+    }
+}
+
+#[test]
 fn a_fault_can_last_until_a_killed_node_is_back() {
     let faults = [(0.0, CUT_OFF_N4), (0.5, KILL_N5)];
     let outcome = run(

@@ -1,5 +1,6 @@
 //! Tells a run that asked too little from one whose calls failed although no fault was in effect.
 
+use testimony_core::Function;
 use testimony_engine::Shortcoming;
 use testimony_engine::finding::Finding;
 use testimony_engine::proof::{Blame, CalmCalls, Proof};
@@ -13,8 +14,13 @@ const FAILURES_MIN_IF_LACKING: u64 = 5;
 /// The share of a function's calls that may fail. A plain write that a conflict has aborted looks
 /// like any other failure, and a correct PostgreSQL aborts a quarter of our transactions.
 const PERCENT_MAX: u128 = 33;
+/// The share among the calls that had nothing to conflict with.
+const PERCENT_MAX_UNCONTENDED: u128 = 10;
 /// The share for one key, since conflicts gather on the busiest.
 const PERCENT_MAX_OF_KEY: u128 = 50;
+const NOT_FOUND: u16 = 404;
+/// These statuses ask the client to send the same request elsewhere (RFC 9110, 15.4.8 and 15.4.9).
+const REDIRECTS: [u16; 2] = [307, 308];
 
 /// Leaves the run open if the calls of a function or a key failed on nodes that had served since
 /// the last fault. A wrong request in the scenario looks the same, so nothing is accused.
@@ -47,6 +53,12 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
             return vec![gap(function, None, calls)];
         }
     }
+    for (function, calls) in &seen.uncontended_calls {
+        if fails_over(PERCENT_MAX_UNCONTENDED, calls) {
+            let all = seen.calm_calls.get(function).unwrap_or(calls);
+            return vec![gap(function, None, all)];
+        }
+    }
     for (key, functions) in &seen.calm_calls_of_keys {
         for (function, calls) in functions {
             if fails_over(PERCENT_MAX_OF_KEY, calls) {
@@ -55,6 +67,36 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
         }
     }
     Vec::new()
+}
+
+/// Leaves the run open for each redirect, and each 404 of a read, that the scenario does not list.
+/// Such a read may have found a lost write, and only the user can know what a status means.
+pub(super) fn unlisted_statuses(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
+    let (Some(seen), Some(system)) = (evidence.observations(), evidence.plan.description()) else {
+        return Vec::new();
+    };
+
+    let mut gaps = Vec::new();
+    for (function, statuses) in &seen.error_statuses {
+        let Some(operation) = system.http.get(function) else {
+            continue;
+        };
+        for &status in statuses {
+            let is_absent = status == NOT_FOUND && function == Function::Read.name();
+            if (is_absent || REDIRECTS.contains(&status)) && !operation.lists(status) {
+                gaps.push(Gap {
+                    proof: Proof::Calls,
+                    state: ProofState::Open(Blame::Test),
+                    reason: Reason::UnlistedStatus {
+                        function: function.clone(),
+                        status,
+                        is_absent,
+                    },
+                });
+            }
+        }
+    }
+    gaps
 }
 
 /// Whether more than this share of the calls have failed, and not only in a few outages.

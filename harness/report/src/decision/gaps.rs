@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use testimony_core::Warning;
 use testimony_engine::finding::{Finding, Severity};
-use testimony_engine::proof::{Blame, BreakOff, Excuse, Proof};
+use testimony_engine::proof::{Blame, BreakOff, Excuse, FailoverRecord, Proof};
 use testimony_engine::{Action, FaultKind, InjectionRecord, RunSpec, Shortcoming};
 
 use super::{Evidence, Gap, ProofState, Reason, failed_calls, owed, unwatched};
@@ -13,7 +13,7 @@ use super::{Evidence, Gap, ProofState, Reason, failed_calls, owed, unwatched};
 type Rule = fn(&Evidence<'_>, &[Finding]) -> Vec<Gap>;
 
 /// The rules in the order in which a report prints their reasons: causes before effects.
-const RULES: [Rule; 9] = [
+const RULES: &[Rule] = &[
     broken_off,
     unstarted_command,
     recording_differs,
@@ -21,8 +21,10 @@ const RULES: [Rule; 9] = [
     unwatched::gaps,
     ineffective_faults,
     excused_symptoms,
+    failed_calls::unlisted_statuses,
     shortcomings,
     failed_calls::gaps,
+    missed_failover,
 ];
 
 /// Applies all rules, and returns each reason why the run did not meet a requirement for a pass.
@@ -145,6 +147,27 @@ pub(super) fn ineffective_own_faults(plan: &RunSpec, injections: &[InjectionReco
         }
     }
     gaps
+}
+
+/// Rules out a pass if faults took the leader away, and no other node led. A shrunk plan keeps only
+/// what its bug needs, and a run that ended early may not have come that far.
+fn missed_failover(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
+    let keys = evidence.plan.keys();
+    let record = evidence.observations().and_then(|seen| seen.failover);
+    let Some(FailoverRecord::Missed(longest)) = record else {
+        return Vec::new();
+    };
+    let has_ended_early =
+        evidence.summary.interrupted || findings.iter().any(Finding::is_violation);
+    if keys.require_failover != Some(true) || keys.shrunk || has_ended_early {
+        return Vec::new();
+    }
+
+    let reason = Reason::NoFailover {
+        longest,
+        was_awaited: keys.awaits_failover,
+    };
+    vec![Gap::thin(Proof::Faults, reason)]
 }
 
 /// One reason against a pass for each finding that is no violation, but marks the run as broken.

@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use testimony_engine::Shortcoming;
 use testimony_engine::finding::Finding;
 use testimony_engine::proof::{CalmCalls, Proof};
+use testimony_engine::{Nanos, Shortcoming};
 
 use super::findings;
 use crate::words::phrase;
@@ -38,6 +38,18 @@ pub(crate) enum Reason {
         /// The key, if the calls on other keys did not fail as often.
         key: Option<String>,
         calls: CalmCalls,
+    },
+    UnlistedStatus {
+        function: String,
+        status: u16,
+        /// Whether the status usually means that there is no such key. Otherwise it redirects.
+        is_absent: bool,
+    },
+    NoFailover {
+        /// For how long a fault kept the leader away at most.
+        longest: Nanos,
+        /// Whether that fault waited for another leader, up to the plan's `recovery`.
+        was_awaited: bool,
     },
     IneffectiveFault {
         name: String,
@@ -114,6 +126,15 @@ impl fmt::Display for Reason {
                     .map_or_else(String::new, |key| format!(" on the key {key}")),
                 calls.last_error
             ),
+            Reason::UnlistedStatus {
+                function,
+                status,
+                is_absent,
+            } => f.write_str(&describe_unlisted_status(function, *status, *is_absent)),
+            Reason::NoFailover {
+                longest,
+                was_awaited,
+            } => f.write_str(&describe_missed_failover(*longest, *was_awaited)),
             Reason::IneffectiveFault { name, note } => {
                 let why = note.as_deref().unwrap_or("the run ended first");
                 let why = why.trim_end_matches([':', ' ']);
@@ -127,6 +148,33 @@ impl fmt::Display for Reason {
             Reason::SkippedCheck(proof) => f.write_str(describe_skipped_check(*proof)),
         }
     }
+}
+
+fn describe_unlisted_status(function: &str, status: u16, is_absent: bool) -> String {
+    let (key, condition) = if is_absent {
+        ("absent", "there is no such key")
+    } else {
+        ("redirect", "the node has not applied it")
+    };
+    format!(
+        "A {function} was answered with {status}, which the scenario does not list. If that means \
+         that {condition}, add `{key} = {status}` to [system.http.{function}], and otherwise \
+         `unknown = {status}`."
+    )
+}
+
+fn describe_missed_failover(longest: Nanos, was_awaited: bool) -> String {
+    let key = if was_awaited {
+        "recovery"
+    } else {
+        "nemesis.duration"
+    };
+    format!(
+        "No failover was tested: a fault took the leader away for {}, and no other node led. If an \
+         election takes longer, raise `{key}`. If the leader is fixed, set \
+         `require_failover = false`.",
+        phrase::duration(longest.0)
+    )
 }
 
 fn describe_skipped_check(proof: Proof) -> &'static str {

@@ -4,9 +4,7 @@
 pub(crate) mod samples;
 pub(crate) mod waits;
 
-use std::collections::HashSet;
-
-use testimony_core::{Event, Function, Value};
+use testimony_core::Event;
 
 use crate::findings::errors::ErrorCounts;
 use samples::Samples;
@@ -19,8 +17,6 @@ pub struct Figures {
     pub(crate) samples: Samples,
     pub(crate) waits: Waits,
     pub(crate) errors: ErrorCounts,
-    /// The HTTP statuses that were recorded as errors, each with the function that it answered.
-    pub(crate) statuses: HashSet<(Function, u16)>,
 }
 
 impl Figures {
@@ -37,15 +33,5 @@ impl Figures {
         self.samples.add(event);
         self.waits.add(event);
         self.errors.add(event);
-        if let Some(status) = status_of(event) {
-            self.statuses.insert((event.f.clone(), status));
-        }
     }
-}
-
-fn status_of(event: &Event) -> Option<u16> {
-    let Some(Value::Str(error)) = &event.error else {
-        return None;
-    };
-    error.strip_prefix("status-")?.parse().ok()
 }

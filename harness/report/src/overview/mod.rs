@@ -5,6 +5,5 @@ pub(crate) mod campaign;
 pub(crate) mod coverage;
 pub(crate) mod harm;
 mod leaders;
-mod outages;
 mod proposals;
 pub mod recap;

@@ -258,28 +258,6 @@ fn the_story_says_which_nodes_agreed_in_their_last_reads() {
 }
 
 #[test]
-fn a_pass_quotes_the_error_that_came_before_any_fault() {
-    let warnings = |first_error: u64| {
-        let mut operations = Vec::new();
-        for number in 0..80 {
-            let at = 20 + number * 40;
-            let is_refused = at > first_error && number % 3 == 0;
-            let end = if is_refused { "fail" } else { "ok" };
-            operations.push(call(at, "n3", "write", json!(number), end));
-        }
-        let (_, object) = reports("register", &operations, &[n3_cut_off()], Some(3_500));
-        object["coverage"]["warnings"].to_string()
-    };
-    let early = warnings(100);
-    assert!(
-        early.contains("Before the first fault, 16 of 49 calls"),
-        "{early}"
-    );
-    assert!(early.contains("ended with"), "{early}");
-    assert_eq!(warnings(2_000), "[]");
-}
-
-#[test]
 fn the_story_has_an_election_right_before_the_wrong_answer() {
     let operations = [
         call(1_000, "n3", "write", json!(1), "ok"),
@@ -296,7 +274,7 @@ fn the_story_has_an_election_right_before_the_wrong_answer() {
 }
 
 #[test]
-fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
+fn a_pass_says_what_it_excused_and_whether_another_node_led() {
     let operations = [
         call(1_000, "n3", "enqueue", json!(1), "ok"),
         call(2_100, "n3", "dequeue", Json::Null, "info"),
@@ -308,7 +286,6 @@ fn a_pass_says_what_it_excused_and_warns_if_no_other_node_led() {
             "0 changes of leader caused by faults; 1 fault hit the leader; 0 restarts",
             "without service was 3.1 s, from 2.100 s",
             "never delivered; 1 dequeue of unknown outcome may have taken it",
-            "nemesis.duration",
         ] {
             assert!(text.contains(words), "{words} is not in {text}");
         }
@@ -367,34 +344,6 @@ fn reads_that_time_out_are_an_outage_to_the_end_of_the_run() {
     // Nor do the clients' pauses count, once the next call completes.
     operations.push(call(8_000, "n3", "read", json!(1), "ok"));
     assert_eq!(longest(&operations)["length_ns"], 1_010 * MILLI);
-}
-
-#[test]
-fn calls_before_the_first_election_are_not_blamed_on_the_load() {
-    let text = |first_write| {
-        let mut operations = refused_writes(500..2_500);
-        operations.push(call(first_write, "n3", "write", json!(1), "ok"));
-        operations.sort_by_key(|operation| operation.called_ms);
-        let (_, object) = reports("register", &operations, &[], None);
-        object["coverage"]["warnings"].to_string()
-    };
-    assert!(text(0).contains("lower `rate`"), "{}", text(0));
-    assert!(text(2_600).contains("before the cluster first served"));
-}
-
-#[test]
-fn a_pass_warns_of_a_long_outage_that_no_fault_explains() {
-    let warns = |refused, fault: InjectionRecord| {
-        let mut operations = refused_writes(refused);
-        operations.push(call(12_000, "n3", "write", json!(1), "ok"));
-        let (texts, _) = reports("register", &operations, &[fault], Some(3_500));
-        texts.map(|text| text.contains("The system did not serve for"))
-    };
-    assert_eq!(warns(2_500..7_000, n3_cut_off()), [false; 3]);
-    assert_eq!(warns(2_500..10_000, n3_cut_off()), [true; 3]);
-    let mut cure = fault(&json!({"do": "kill", "nodes": ["n3"]}), true);
-    cure.requested_at.0 = 4_500 * MILLI;
-    assert_eq!(warns(1_000..5_000, cure), [true; 3]);
 }
 
 #[test]

@@ -11,6 +11,8 @@ use testimony_engine::plan::HuntCount;
 pub(crate) struct Debts {
     pub(crate) owed: BTreeSet<Debt>,
     pub(crate) paid: BTreeSet<Debt>,
+    /// Whether a failover is owed once a run has missed one.
+    pub(crate) requires_failover: bool,
     /// The judged seeds that a pass needs if the time ends the runs, unless `at_least` has those.
     pub(crate) floor: u64,
     /// The table `hunt.at_least`.

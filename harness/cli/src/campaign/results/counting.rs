@@ -52,6 +52,9 @@ impl Results {
     fn add_activity(&mut self, run: &RunResult) {
         let activity = run.activity(&self.subject.lab);
         let account = self.own();
+        if let Some(debts) = &mut account.debts {
+            run.pay(debts);
+        }
         if let Some(name) = run.id.first_run {
             account.first_runs.insert(name, run.counts_as());
             account.first_activity.add(&activity);
@@ -63,9 +66,6 @@ impl Results {
         account.faults += run.summary.all_injections().verified;
         account.virtual_micros += run.virtual_micros;
         account.activity.add(&activity);
-        if let Some(debts) = &mut account.debts {
-            run.pay(debts);
-        }
     }
 
     /// Records a run that did not pass: lists it, counts its circumstances and further signatures,

@@ -54,7 +54,15 @@ impl Results {
         if self.count(RunOutcome::Violation) > 0 {
             return None;
         }
-        let debts = Vec::from_iter(self.unpaid().iter().map(ToString::to_string));
+        let unpaid = self.unpaid();
+        if unpaid.contains(&Debt::Failover) {
+            let why = "no other node took over from a leader that a fault had taken away; if the \
+                       leader is fixed, set `require_failover = false`, and otherwise allow \
+                       faults that last longer than an election";
+            return Some(why.to_owned());
+        }
+
+        let debts = Vec::from_iter(unpaid.iter().map(ToString::to_string));
         (!debts.is_empty()).then(|| {
             format!(
                 "no judged run had {}; hunt with more seeds or more time, unless the runs that \

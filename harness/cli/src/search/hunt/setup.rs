@@ -203,6 +203,7 @@ impl<'a> HuntSetup<'a> {
         if self.options.variety == Variety::Drawn {
             debts.owed = self.hunt.debts();
             debts.at_least = self.hunt.minimums().clone();
+            debts.requires_failover = self.hunt.requires_failover();
         }
 
         // `--set` gives a variable one value in all runs, in place of its list.

@@ -98,7 +98,7 @@ impl Injections {
     pub(in crate::conductor) fn keep_time(&mut self, now: Nanos) -> Duration {
         let awaits_node = self.holds_restart(now);
         let Some(lag) = &mut self.lag else {
-            return Duration::ZERO;
+            return std::mem::take(&mut self.postponed);
         };
 
         let unhindered = now - lag.behind;
@@ -142,6 +142,24 @@ impl Injections {
     pub(super) fn allow_lag(&mut self, more: Duration) {
         if let Some(lag) = &mut self.lag {
             lag.limit += more;
+        }
+    }
+
+    /// A fault lasts longer on purpose, so the planned faults that have not begun come later.
+    pub(super) fn postpone(&mut self, more: Duration) {
+        if self.lag.is_some() || more.is_zero() {
+            return self.allow_lag(more);
+        }
+
+        self.postponed += more;
+        for injection in self
+            .list
+            .iter_mut()
+            .chain(self.upcoming.iter_mut().flatten())
+        {
+            if injection.state == State::Waiting && injection.struck.is_none() {
+                injection.at = injection.at + more;
+            }
         }
     }
 

@@ -1,7 +1,8 @@
 //! Makes faults last as long as the system needs to react to them; see [`Tempo`].
 //!
 //! A system that elects after ten seconds never fails over during a cut of two, and would pass
-//! untested. A fault is only ever prolonged, and the rest of the schedule waits for it.
+//! untested. A fault is only ever prolonged, and the rest of the schedule waits for it. A
+//! simulation does that only for the first failover, which its run owes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +12,8 @@ use crate::cluster::node::{Link, NodeName};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::PlannedInjection;
 use crate::fault::action::Action;
-use crate::plan::{Tempo, Until};
+use crate::plan::{RunSpec, Tempo, Until};
+use crate::proof::FailoverRecord;
 use crate::units::nanos::Nanos;
 
 /// The default lengths of faults are meant for a failover that takes at most this long.
@@ -42,6 +44,12 @@ pub(super) struct Pacing {
     first_failover: Option<Duration>,
     /// Whether a fault has waited for a new leader in vain, and none has taken over since.
     keeps_its_leader: bool,
+    /// Whether a fault waits for a new leader until the run has had a failover.
+    awaits_first: bool,
+    record: Option<FailoverRecord>,
+    /// The last leader that was not replaced during its fault, and when that ended. Another node
+    /// may still win the election that the fault has caused.
+    spared: Option<(Leadership, Nanos)>,
     watches: BTreeMap<u64, FailoverWatch>,
 }
 
@@ -55,19 +63,21 @@ struct FailoverWatch {
     /// Since when the fault has cut the old leader off from a majority that could elect another.
     deposed_since: Option<Nanos>,
     replaced_at: Option<Nanos>,
+    /// Whether the fault has been prolonged for the run's first failover.
+    awaits_first: bool,
 }
 
 impl Injections {
     /// From now on the faults follow `tempo`, and wait for a new leader for `patience` at most.
     pub(in crate::conductor) fn follow(&mut self, tempo: Tempo, patience: Duration) {
-        self.pacing = Some(Pacing {
-            tempo,
-            patience,
-            leader: None,
-            first_failover: None,
-            keeps_its_leader: false,
-            watches: BTreeMap::new(),
-        });
+        if let Some(pacing) = &mut self.pacing {
+            pacing.tempo = tempo;
+            pacing.patience = patience;
+        }
+    }
+
+    pub(in crate::conductor) fn failover(&self) -> Option<FailoverRecord> {
+        self.pacing.as_ref()?.record
     }
 
     /// How long the first leader that a fault deposed took to be replaced.
@@ -77,12 +87,14 @@ impl Injections {
 
     /// Watches for failovers, and prolongs the faults that would otherwise end too early.
     pub(super) fn keep_tempo(&mut self, now: Nanos, status: Option<&ClusterStatus>) {
-        if self.closing {
-            return;
-        }
-        let Some(mut pacing) = self.pacing.take() else {
+        let Some(mut pacing) = self.pacing.take_if(|pacing| pacing.has_work()) else {
             return;
         };
+        pacing.watch_spared_leader(now, status);
+        if self.closing {
+            self.pacing = Some(pacing);
+            return;
+        }
         self.pace_faults_in_effect(&mut pacing, now, status);
 
         // Remember the leader, because the next fault may depose it.
@@ -131,8 +143,11 @@ impl Injections {
         };
         let planned_end = *watch.planned_end.get_or_insert(current_end);
         if current_end <= now {
+            if Tempo::can_prolong(&injection.planned) {
+                pacing.note_if_not_replaced(watch, now);
+            }
             let new_end = self.prolonged_end(injection, watch, planned_end, pacing, now);
-            self.allow_lag(new_end.since(current_end));
+            self.postpone(new_end.since(current_end));
             self.list[index].state = State::Active(new_end);
         }
     }
@@ -150,12 +165,7 @@ impl Injections {
             return None;
         }
         let old = watch.leader.as_ref()?;
-        // A leader that is cut off still says that it leads, and so may one from an earlier term.
-        let new = status.and_then(|status| leadership(status, |node| *node != old.node));
-        let is_new = new.is_some_and(|new| match (new.term, old.term) {
-            (Some(new_term), Some(old_term)) => new_term > old_term,
-            _ => true,
-        });
+        let is_new = status.is_some_and(|status| old.is_replaced_in(status));
         if is_new && let Some(since) = watch.deposed_since {
             watch.replaced_at = Some(now);
             return Some(now.since(since));
@@ -193,7 +203,7 @@ impl Injections {
             return end.max(now + STEP);
         }
 
-        if pacing.should_await_new_leader(fault) {
+        if pacing.should_await_new_leader(fault) || watch.awaits_first {
             return pacing.extend_for_election(fault, watch, end, now);
         }
         end
@@ -219,7 +229,71 @@ impl Injections {
     }
 }
 
+impl Leadership {
+    /// A leader that is cut off still says that it leads, and so may one from an earlier term.
+    fn is_replaced_in(&self, status: &ClusterStatus) -> bool {
+        let new = leadership(status, |node| *node != self.node);
+        new.is_some_and(|new| match (new.term, self.term) {
+            (Some(new_term), Some(old_term)) => new_term > old_term,
+            _ => true,
+        })
+    }
+}
+
 impl Pacing {
+    /// `None` if the plan lists no fault.
+    pub(super) fn of(plan: &RunSpec) -> Option<Pacing> {
+        (!plan.injections.is_empty()).then(|| Pacing {
+            tempo: Tempo::default(),
+            patience: plan.recovery,
+            leader: None,
+            first_failover: None,
+            keeps_its_leader: false,
+            awaits_first: plan.keys().awaits_failover,
+            record: None,
+            spared: None,
+            watches: BTreeMap::new(),
+        })
+    }
+
+    /// Without a tempo, only the first failover matters, and the fault that has waited for it.
+    fn has_work(&self) -> bool {
+        self.record != Some(FailoverRecord::Seen)
+            || self.tempo != Tempo::default()
+            || self.watches.values().any(|watch| watch.awaits_first)
+    }
+
+    /// Notes that a fault's time is up, if the leader that it deposed has not been replaced.
+    fn note_if_not_replaced(&mut self, watch: &mut FailoverWatch, now: Nanos) {
+        let mut longest = match self.record {
+            Some(FailoverRecord::Seen) => return,
+            Some(FailoverRecord::Missed(longest)) => longest,
+            None => Nanos::ZERO,
+        };
+        let (Some(leader), Some(since)) = (&watch.leader, watch.deposed_since) else {
+            return;
+        };
+
+        longest = longest.max(now.since(since).into());
+        self.record = Some(FailoverRecord::Missed(longest));
+        self.spared = Some((leader.clone(), now));
+        watch.awaits_first = self.awaits_first && !self.keeps_its_leader;
+    }
+
+    /// Counts a failover that ends only after its fault, as when a killed leader comes back as a
+    /// follower.
+    fn watch_spared_leader(&mut self, now: Nanos, status: Option<&ClusterStatus>) {
+        let (Some((leader, since)), Some(status)) = (&self.spared, status) else {
+            return;
+        };
+        if leader.is_replaced_in(status) {
+            self.record = Some(FailoverRecord::Seen);
+            self.spared = None;
+        } else if status.leader() == Some(&leader.node) && now > *since + USUAL_FAILOVER {
+            self.spared = None;
+        }
+    }
+
     /// Begins to watch whether the present leader is replaced.
     fn new_watch(&self) -> FailoverWatch {
         FailoverWatch {
@@ -232,6 +306,7 @@ impl Pacing {
     fn record_failover(&mut self, took: Duration) {
         self.first_failover.get_or_insert(took);
         self.keeps_its_leader = false;
+        self.record = Some(FailoverRecord::Seen);
     }
 
     /// What has to happen before `fault` ends, if anything.

@@ -11,6 +11,7 @@ use crate::conductor::recovery::load::MeasuredCall;
 use crate::conductor::signal::Phase;
 use crate::finding::is_failure;
 use crate::proof::CalmCalls;
+use crate::scenario::status_in;
 
 /// How many letters of an error are kept.
 const ERROR_MAX: usize = 200;
@@ -21,6 +22,12 @@ pub(in crate::conductor) struct CalmCallsOfFunction {
     /// The nodes at which the last such call has failed.
     failing_nodes: BTreeSet<NodeName>,
     of_keys: BTreeMap<Value, CalmCalls>,
+    uncontended: CalmCalls,
+    /// The nodes at which the last uncontended call has failed, and whether the last of all has.
+    nodes_failing_uncontended: BTreeSet<NodeName>,
+    is_failing_uncontended: bool,
+    /// Whether a call has completed with the answer that its condition was false.
+    answers_mismatches: bool,
 }
 
 impl Conductor {
@@ -37,6 +44,13 @@ impl Conductor {
             self.reset_failure_streak(&open.call.f);
         } else if matches!(open.purpose, Purpose::FinalRead(_)) {
             self.monitor.observations().is_read_refused = self.is_prompt(open);
+        }
+
+        if let Ending::Fail(error) | Ending::Info(error) = ending
+            && let Some(status) = status_in(error)
+        {
+            let statuses = &mut self.monitor.observations().error_statuses;
+            entry(statuses, open.call.f.name()).insert(status);
         }
 
         // A call that overlapped a fault says nothing about the healthy system.
@@ -78,32 +92,33 @@ impl Conductor {
         }
     }
 
-    /// Counts a call for its function, and for its key.
+    /// Counts a call for its function, among the uncontended calls, and for its key.
     fn count_calm_call(&mut self, open: &OpenCall, ending: &Ending) {
         let function = &open.call.f;
         let name = function.name();
         let is_prompt = self.is_prompt(open);
         let known = entry(&mut self.calm_calls, name);
-
-        let mut is_relapse = false;
-        if is_failure(function, ending) {
-            is_relapse = known.failing_nodes.insert(open.node.clone()) && is_prompt;
-        } else {
-            known.failing_nodes.remove(&open.node);
-        }
-
         let seen = self.monitor.observations();
-        count(
-            entry(&mut seen.calm_calls, name),
-            function,
-            ending,
-            is_relapse,
-        );
+
+        let has_failed = is_failure(function, ending);
+        let is_relapse = begins_to_fail(&mut known.failing_nodes, open, has_failed) && is_prompt;
+        let calls = entry(&mut seen.calm_calls, name);
+        count(calls, ending, has_failed, is_relapse);
+
+        if let Ending::Ok(answer) = ending {
+            known.answers_mismatches |= answer.swapped == Some(false);
+        }
+        if !open.is_contended {
+            known.count_uncontended_call(open, ending, is_prompt);
+            if known.uncontended.keeps_failing() {
+                entry(&mut seen.uncontended_calls, name).clone_from(&known.uncontended);
+            }
+        }
 
         // A run may use thousands of keys, so it records only those that matter to its decision.
         let Some(key) = &open.call.key else { return };
         let calls = known.of_keys.entry(key.clone()).or_default();
-        count(calls, function, ending, is_relapse);
+        count(calls, ending, has_failed, is_relapse);
         if calls.keeps_failing() {
             let of_key = entry(&mut seen.calm_calls_of_keys, &key.to_string());
             entry(of_key, name).clone_from(calls);
@@ -111,13 +126,40 @@ impl Conductor {
     }
 }
 
-fn count(calls: &mut CalmCalls, function: &Function, ending: &Ending, is_relapse: bool) {
+impl CalmCallsOfFunction {
+    /// Counts a call that had nothing to conflict with, so that an abort is a failure too.
+    fn count_uncontended_call(&mut self, open: &OpenCall, ending: &Ending, is_prompt: bool) {
+        let function = &open.call.f;
+        let is_abort = matches!(ending, Ending::Fail(_))
+            && (*function == Function::Txn || self.answers_mismatches);
+        let has_failed = is_abort || is_failure(function, ending);
+
+        // The run's own load cannot explain the time-out of a call that found no other open.
+        let was_failing = std::mem::replace(&mut self.is_failing_uncontended, has_failed);
+        let is_relapse = begins_to_fail(&mut self.nodes_failing_uncontended, open, has_failed)
+            && !was_failing
+            && (is_prompt || open.among == 1);
+        count(&mut self.uncontended, ending, has_failed, is_relapse);
+    }
+}
+
+/// Notes whether a call has failed at its node. Returns whether it has, and the last one there had
+/// not.
+fn begins_to_fail(failing: &mut BTreeSet<NodeName>, open: &OpenCall, has_failed: bool) -> bool {
+    if has_failed {
+        return failing.insert(open.node.clone());
+    }
+    failing.remove(&open.node);
+    false
+}
+
+fn count(calls: &mut CalmCalls, ending: &Ending, has_failed: bool, is_relapse: bool) {
     let (Ending::Fail(error) | Ending::Info(error)) = ending else {
         calls.completed += 1;
         return;
     };
 
-    if is_failure(function, ending) {
+    if has_failed {
         calls.failed += 1;
         calls.failed_at_end += 1;
         calls.relapses += u64::from(is_relapse);

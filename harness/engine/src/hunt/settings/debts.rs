@@ -25,6 +25,8 @@ const WEIGHTED_SHARE: usize = 4;
 #[serde(rename_all = "kebab-case")]
 pub enum Debt {
     SomeFault,
+    /// Another leader. It is owed once a run's fault has taken the leader away.
+    Failover,
     /// A kind of fault with a positive weight.
     Fault(FaultKind),
     /// One entry of a list in `[hunt]`: a value, or a range.
@@ -39,6 +41,7 @@ impl Debt {
     pub fn is_in(&self, settings: &BTreeMap<String, String>, faults: &BTreeSet<String>) -> bool {
         match self {
             Debt::SomeFault => !faults.is_empty(),
+            Debt::Failover => false,
             Debt::Fault(kind) => faults.contains(kind.name()),
             Debt::Value { name, entry } => settings
                 .get(name)
@@ -51,6 +54,7 @@ impl fmt::Display for Debt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Debt::SomeFault => f.write_str("a fault"),
+            Debt::Failover => f.write_str("a failover"),
             Debt::Fault(kind) => write!(f, "`{kind}`"),
             Debt::Value { name, entry } => write!(f, "`{name} = {entry}`"),
         }
@@ -116,6 +120,12 @@ impl Hunt {
             }));
         }
         debts
+    }
+
+    /// Whether [`Debt::Failover`] can fall due.
+    #[doc(hidden)]
+    pub fn requires_failover(&self) -> bool {
+        self.usual.keys().require_failover == Some(true)
     }
 
     fn weighted_faults(&self) -> Vec<FaultKind> {

@@ -114,6 +114,17 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
         limit: Limit::PositiveSpan(|spec| spec.keys.require_progress),
         overlay: replace!(require_progress),
     }
+    /// whether a run whose faults take the leader away passes only with
+    /// [a failover](../how-it-works/timing.md#faults-follow-the-failover)
+    "require_failover": Boolean = "false", default "true unless the faults are listed or the \
+        leader is fixed" {
+        overlay: replace!(require_failover),
+    }
+    /// whether a fault that takes the leader away lasts until the run has had its first failover
+    "awaits_failover": Boolean = "true", default "false" {
+        is_recorded: true,
+        overlay: replace!(awaits_failover),
+    }
     /// the share of all calls that has to complete, from 0 to 1
     "require_availability": Number = "0.9" {
         limit: Limit::Share(|spec| spec.keys.require_availability),

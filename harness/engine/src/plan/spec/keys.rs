@@ -48,6 +48,12 @@ pub struct ScenarioKeys {
     /// fault is in effect.
     #[serde(with = "span::text_option", skip_serializing_if = "Option::is_none")]
     pub require_progress: Option<Duration>,
+    /// Whether another node has to lead if a fault takes the leader away. A plan has it only if so.
+    pub require_failover: Option<bool>,
+    /// Whether such a fault lasts until then, unless the run has had a failover.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub awaits_failover: bool,
     /// At least this share of all calls has to complete, from 0 to 1.
     pub require_availability: Option<f64>,
     /// The operations in a second between faults. The plan's rate then holds only around them.

@@ -38,6 +38,11 @@ pub enum Until {
 impl Tempo {
     /// Whether the length of this injection follows the measured failover.
     pub(crate) fn measures(&self, injection: &PlannedInjection) -> bool {
+        self.measured && Tempo::can_prolong(injection)
+    }
+
+    /// Whether this injection is a cut, a kill or a pause that may last longer than planned.
+    pub(crate) fn can_prolong(injection: &PlannedInjection) -> bool {
         use FaultKind::{Flapping, KillNewLeader, KillVoter, RollingRestart, RollingUpgrade};
         // Series are never prolonged: they test faults that come faster than elections.
         let is_series = matches!(
@@ -52,7 +57,7 @@ impl Tempo {
                 | Fault::Kill { .. }
                 | Fault::Pause { .. }
         );
-        self.measured && interrupts && !is_series
+        interrupts && !is_series
     }
 }
 

@@ -1,5 +1,7 @@
 //! Measures how long the clients of a run waited for the next completion.
 
+use std::cmp::Reverse;
+
 use serde::Serialize;
 use testimony_core::{Call, Event, Function, Kind, Process};
 use testimony_engine::workload::steps::only_reads;
@@ -9,8 +11,6 @@ use crate::words::phrase::{self, Instants};
 /// The last calls of a run have to go unserved for longer than this to show that service never
 /// returned, in nanoseconds. One aborted transaction before a long check shows nothing.
 const LASTING: u64 = 500_000_000;
-/// A pass gets a warning if the system did not serve for this many nanoseconds without any fault.
-pub(crate) const SUSPICIOUS: u64 = 3_000_000_000;
 
 /// A time in which clients asked for updates and none completed, or in which no call completed.
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -21,7 +21,7 @@ pub(crate) struct Outage {
     ended: bool,
     /// Until when clients kept asking. After that they paused, and the system may have been well.
     #[serde(skip)]
-    pub(crate) asked_until: u64,
+    asked_until: u64,
 }
 
 impl Outage {
@@ -60,15 +60,10 @@ impl Waits {
         }
     }
 
-    /// When the first update completed.
-    pub(crate) fn first_update(&self) -> Option<u64> {
-        self.updates.first_completion
-    }
-
-    /// The outages of a run that went on until `end`.
-    pub(crate) fn outages(&self, end: u64) -> Vec<Outage> {
+    /// The longest outage of a run that went on until `end`, and the earliest of equal ones.
+    pub(crate) fn longest_outage(&self, end: u64) -> Option<Outage> {
         if self.lacks_times {
-            return Vec::new();
+            return None;
         }
         let mut updates = self.updates.clone();
         let mut calls = self.calls.clone();
@@ -83,8 +78,8 @@ impl Waits {
             updates.finish(updates.last_event);
         }
         calls.finish(end);
-        calls.outages.append(&mut updates.outages);
-        calls.outages
+        let outages = calls.outages.into_iter().chain(updates.outages);
+        outages.max_by_key(|outage| (outage.length_ns, Reverse(outage.from_ns)))
     }
 }
 
@@ -100,10 +95,9 @@ struct Waiting {
     /// For how long no call was open since the last one that did not complete.
     idle_time: u64,
     last_event: u64,
-    first_completion: Option<u64>,
     last_completion: u64,
     /// The longest time for which clients have kept asking. A wait is kept only if it exceeds this
-    /// time, or may earn a warning.
+    /// time.
     longest_wait: u64,
     outages: Vec<Outage>,
 }
@@ -143,16 +137,14 @@ impl Waiting {
         self.waiting_since = if self.open_calls > 0 { Some(now) } else { None };
         self.first_call = None;
         self.idle_time = 0;
-        self.first_completion.get_or_insert(now);
         self.last_completion = now;
     }
 
-    /// Records the wait that ends `now` as an outage, if it may be the longest or earn a warning.
+    /// Records the wait that ends `now` as an outage, if it may be the longest.
     fn record_outage_if_notable(&mut self, now: u64) {
         let from_ns = self.waiting_since.unwrap_or(now);
         let length_ns = now.saturating_sub(from_ns);
-        let is_longest = self.outages.is_empty() || length_ns > self.longest_wait;
-        if is_longest || length_ns >= SUSPICIOUS {
+        if self.outages.is_empty() || length_ns > self.longest_wait {
             self.longest_wait = self
                 .longest_wait
                 .max(length_ns.saturating_sub(self.idle_time));

@@ -49,6 +49,7 @@ fn single() -> TargetInfo {
     TargetInfo {
         modes: modes(&["volatile"]),
         faults: ALONE.into(),
+        profile: fixed_leader(),
         ..base_info(
             "single",
             "one node with a map in memory and a disk, without failover",
@@ -105,6 +106,7 @@ fn quorum() -> TargetInfo {
 fn two_phase_commit() -> TargetInfo {
     TargetInfo {
         faults: fixed_cluster_faults().collect(),
+        profile: fixed_leader(),
         ..base_info(
             "two-phase-commit",
             "every update is prepared on all nodes and then committed",
@@ -117,6 +119,13 @@ fn base_info(name: &str, summary: &str) -> TargetInfo {
     TargetInfo {
         bugs: planted::bugs(name, short_kills),
         ..crate::bundled::base_info(name, summary)
+    }
+}
+
+fn fixed_leader() -> RunProfile {
+    RunProfile {
+        has_fixed_leader: true,
+        ..RunProfile::default()
     }
 }
 
