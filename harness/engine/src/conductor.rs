@@ -35,6 +35,7 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
+use crate::fault::links::IdleCut;
 use crate::finding::{Monitor, TakeAway};
 use crate::plan::virtual_lab::Behaviours;
 use crate::plan::{CALL_GRACE, Plan, RunSpec, Tempo};
@@ -311,6 +312,13 @@ impl Conductor {
             counts.unknown = counts.unknown.saturating_sub(answered);
             counts.completed += answered;
         }
+    }
+
+    /// Notes that a cut has held nothing back, just before its [`Signal::Healed`]. Returns whether
+    /// that takes it out of the verified faults.
+    #[doc(hidden)]
+    pub fn note_idle_cut(&mut self, injection: u64, idle: IdleCut) -> bool {
+        self.injections.was_idle(injection, idle)
     }
 
     /// The summary of the run so far.

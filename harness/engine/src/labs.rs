@@ -86,6 +86,9 @@ pub struct LabRow {
     pub repeatable: bool,
     /// Whether the order of threads follows `[virtual]` in the plan.
     pub has_interleavings: bool,
+    /// Whether the links are proxies, which a node bypasses if it learns a peer's own address.
+    #[doc(hidden)]
+    pub has_proxies: bool,
 }
 
 /// The defaults of a lab's row. Each row of the table states only what differs.
@@ -98,6 +101,7 @@ const PLAIN: LabRow = LabRow {
     offers_addresses: false,
     repeatable: false,
     has_interleavings: false,
+    has_proxies: false,
 };
 
 macro_rules! labs {
@@ -128,6 +132,7 @@ labs! {
         capabilities: &[
             Links, Processes, Admin, Programs, Elections, DataFiles, Commands, Services,
         ],
+        has_proxies: true,
     }
     /// Local processes in network namespaces, joined by a bridge.
     Netns = "netns" {

@@ -5,7 +5,7 @@ mod pipe;
 mod probe;
 mod proxy;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -18,7 +18,7 @@ pub use gate::Traffic;
 pub(crate) use probe::Probe;
 use proxy::{Proxy, Way};
 pub use testimony_engine::fault::links::Shape;
-pub(crate) use testimony_engine::fault::links::{Effect, LinkFault, LinkFaults};
+pub(crate) use testimony_engine::fault::links::{Effect, IdleCut, LinkFault, LinkFaults};
 
 /// All directed links of a cluster. Dropping it closes every connection.
 #[derive(Debug)]
@@ -118,6 +118,21 @@ impl Links {
     /// If there is no such link.
     pub fn traffic(&self, link: &Link) -> Result<Traffic, NoSuchLink> {
         Ok(self.proxy(link)?.forward.counters.read())
+    }
+
+    /// How often cuts of these links have made the nodes' bytes or connections wait.
+    pub(crate) fn holds(&self, links: &BTreeSet<Link>) -> u64 {
+        let proxies = links.iter().filter_map(|link| self.proxies.get(link));
+        proxies.map(|proxy| proxy.forward.counters.holds()).sum()
+    }
+
+    /// The bytes and the connections that have reached any link, added up.
+    pub(crate) fn uses(&self) -> u64 {
+        let proxies = self.proxies.values();
+        let traffic = proxies.map(|proxy| proxy.forward.counters.read());
+        traffic
+            .map(|traffic| traffic.arrived_bytes + traffic.connections)
+            .sum()
     }
 
     /// Whether some node has connected to another over a link. If none has, they know each other

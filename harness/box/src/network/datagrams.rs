@@ -363,6 +363,7 @@ impl Network {
             let due = self.links.due_after(&datagram.departure, datagram.lateness);
             if due > self.delivery_deadline(&datagram) {
                 // Drop the datagram, because its link is cut or too slow.
+                self.links.count_hold(route);
                 continue;
             }
 

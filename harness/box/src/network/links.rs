@@ -39,6 +39,7 @@ struct Link {
     uses: usize,
     sent: usize,
     crossed: usize,
+    holds: usize,
 }
 
 pub(crate) struct Links {
@@ -70,6 +71,7 @@ impl Links {
             Count::Uses => link.uses,
             Count::Sent => link.sent,
             Count::Crossed => link.crossed,
+            Count::Holds => link.holds,
         });
         counts.sum()
     }
@@ -88,6 +90,12 @@ impl Links {
     /// Counts an attempt to connect over the link, or a datagram sent on it.
     pub(super) fn count_traffic(&mut self, route: Route) {
         self.link(route).uses += 1;
+    }
+
+    /// Counts something that could not cross the link, if a cut is the reason.
+    pub(super) fn count_hold(&mut self, route: Route) {
+        let link = self.link(route);
+        link.holds += usize::from(link.conditions.cut);
     }
 
     /// Records that these bytes enter the link now. The end of a stream is an empty slice.

@@ -278,6 +278,9 @@ impl Network {
             // TCP delivers in order, so stop at the first segment that is still on its way.
             let arrival_time = self.links.arrival_time(departure);
             if arrival_time > now {
+                if matches!(segment, Segment::Bytes(_)) {
+                    self.links.count_hold(departure.route);
+                }
                 return arrival_time;
             }
 

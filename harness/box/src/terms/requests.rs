@@ -58,6 +58,9 @@ pub enum Count {
     Sent,
     /// The bytes that the links have delivered.
     Crossed,
+    /// How often a cut has stopped bytes, a datagram or an attempt to connect. Bytes count at each
+    /// try to deliver them.
+    Holds,
 }
 
 /// Something that has happened on a link. Times count from the request to watch.

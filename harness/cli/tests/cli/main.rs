@@ -44,6 +44,7 @@ mod keys_and_options;
 mod laws;
 mod levels;
 mod library;
+mod links;
 mod machines;
 mod maelstrom;
 mod manual;

@@ -3,6 +3,7 @@
 pub(super) mod absences;
 mod backlog;
 mod hold;
+mod idle_cuts;
 mod lag;
 mod restarts;
 mod slow_heals;
@@ -52,6 +53,8 @@ struct Injection {
     backlog: Option<backlog::Growing>,
     /// Whether the injection only serves to leave a bare majority.
     is_absence: bool,
+    /// Whether a fault kept some node down when this one was verified.
+    began_with_node_down: bool,
 }
 
 impl Injection {
@@ -67,6 +70,7 @@ impl Injection {
             struck: None,
             backlog: None,
             is_absence: false,
+            began_with_node_down: false,
         }
     }
 }
@@ -267,8 +271,10 @@ impl Injections {
         let Some(index) = self.find(id, |state| matches!(state, State::Requested(_))) else {
             return false;
         };
+        let is_node_down = !self.down().is_empty();
         let injection = &mut self.list[index];
         injection.verified = true;
+        injection.began_with_node_down = is_node_down;
         let instant = injection.planned.fault.is_instant();
         injection.state = if instant {
             State::Over
@@ -621,6 +627,7 @@ impl Injections {
             Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => counts.skipped += 1,
             Trouble::Failed => counts.failed += 1,
             Trouble::HealFailed => counts.heal_failed += 1,
+            Trouble::Idle | Trouble::Silent => {}
         }
         let reason = reason.to_owned();
         self.troubles.push(InjectionTrouble {

@@ -123,6 +123,14 @@ impl<W: Write + Send> Journal<W> {
         self.end(record)
     }
 
+    /// Records that a cut has held nothing back, before its heal is recorded.
+    pub fn was_idle(&mut self, injection: u64) {
+        if let Some(record) = self.open.get_mut(&injection) {
+            record.verified = false;
+            note(record, &Ok(Some("idle".to_owned())));
+        }
+    }
+
     /// Records whether the heal of an injection was verified. A failed heal may be tried again.
     pub fn healed(&mut self, injection: u64, seen: &Seen) -> io::Result<()> {
         let Some(mut record) = self.open.remove(&injection) else {

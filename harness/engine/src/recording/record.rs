@@ -27,7 +27,7 @@ pub struct InjectionRecord {
     /// When the injection's heal was verified; for an instant fault, when it had taken effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_at: Option<Nanos>,
-    /// Whether the injection was seen to be in effect.
+    /// Whether the injection was seen to be in effect. A cut that has held nothing back was not.
     pub verified: bool,
     /// Whether the injection's end was seen.
     pub healed: bool,

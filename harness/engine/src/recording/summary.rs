@@ -11,6 +11,7 @@ use crate::plan::Plan;
 use crate::units::span;
 
 mod commits;
+mod idle_cuts;
 mod recount;
 mod shortcoming;
 
@@ -98,7 +99,7 @@ pub struct Misread {
 pub struct InjectionCounts {
     /// How many injections the plan has.
     pub planned: u64,
-    /// How many injections were seen in effect.
+    /// How many injections were seen in effect. An [idle](Trouble::Idle) cut is not among them.
     pub verified: u64,
     /// How many verified injections were verified as healed.
     pub healed: u64,
@@ -140,6 +141,19 @@ pub enum Trouble {
     /// The injection was never tried, because its node refuses to run on data that a fault has
     /// damaged. It counts as skipped, but does not break the run.
     NodeRefused,
+    /// The links were cut and healed, but the nodes sent nothing over them meanwhile. The cut
+    /// counts neither as verified nor as failed.
+    Idle,
+    /// The cut was [idle](Self::Idle), and although all nodes ran, they used no other link either.
+    Silent,
+}
+
+impl Trouble {
+    /// Whether the injection was a cut that has held nothing back.
+    #[doc(hidden)]
+    pub fn is_idle(self) -> bool {
+        matches!(self, Trouble::Idle | Trouble::Silent)
+    }
 }
 
 /// Whether every node served again after the last heal.
@@ -238,6 +252,12 @@ impl RunSummary {
             all.heal_failed += counts.heal_failed;
         }
         all
+    }
+
+    /// The cuts that have held nothing back.
+    #[doc(hidden)]
+    pub fn idle_cuts(&self) -> impl Iterator<Item = &InjectionTrouble> {
+        self.troubles.iter().filter(|cut| cut.trouble.is_idle())
     }
 
     /// Why the run tested too little to mean anything; empty if it tested enough. A run with a

@@ -4,6 +4,7 @@ use testimony_engine::BoxFuture;
 pub(crate) use testimony_engine::journal::UNSUPPORTED;
 
 use super::verification::Seen;
+use crate::link::IdleCut;
 
 /// The reason why a fault of links cannot be verified.
 pub(crate) const ALL_CUT: &str = "cannot verify the fault: all its links are cut";
@@ -19,6 +20,11 @@ pub(crate) trait Injection: Send {
     /// Undoes the fault, and verifies that. It is also called after `inject` has failed or timed
     /// out halfway, and again after it has failed itself.
     fn heal(&mut self) -> BoxFuture<'_, Seen>;
+
+    /// After the heal: whether the fault was a cut that has held nothing back.
+    fn idleness(&self) -> Option<IdleCut> {
+        None
+    }
 
     /// If the fault would outlive the run: what the user must do when its last heal fails.
     fn manual_heal(&self) -> Option<String> {

@@ -275,8 +275,10 @@ impl Lab for ComposeLab {
 
     fn prepare(self: Arc<Self>, _id: u64, action: &Action) -> Result<Prepared, String> {
         let links = self.containers.context.links.get();
+        // A cut is judged by what it has held back.
+        let is_checked = self.requires_link_traffic && !matches!(action, Action::Cut { .. });
         Ok(match (faults::prepare(&self.containers, action)?, links) {
-            (Prepared::Lasting(fault), Some(links)) if self.requires_link_traffic => {
+            (Prepared::Lasting(fault), Some(links)) if is_checked => {
                 Prepared::lasting(faults::OnlyOnUsedLinks {
                     fault,
                     links: Arc::clone(links),

@@ -21,6 +21,8 @@ pub(crate) struct Counters {
     passed_bytes: AtomicU64,
     passed_messages: AtomicU64,
     connections: AtomicU64,
+    /// How often a cut has made bytes or a connection wait. Bytes count at each try to pass them.
+    holds: AtomicU64,
     /// Is called with the bytes that have reached the link, whether they will cross or not.
     arrival_watcher: OnceLock<Watcher>,
 }
@@ -64,6 +66,14 @@ impl Counters {
 
     pub(crate) fn connected(&self) {
         self.connections.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(crate) fn held(&self) {
+        self.holds.fetch_add(1, Ordering::SeqCst);
+    }
+
+    pub(crate) fn holds(&self) -> u64 {
+        self.holds.load(Ordering::SeqCst)
     }
 
     pub(crate) fn watch_arrivals(&self, watcher: impl Fn(&[u8]) + Send + Sync + 'static) {
@@ -198,6 +208,9 @@ impl GateState {
     /// How many bytes may go now, or what to wait for.
     fn admit(&self, offer: &Offer<'_>, now: Instant) -> Result<usize, GateAnswer> {
         if self.shape.cut {
+            if !offer.bytes.is_empty() {
+                offer.counters.held();
+            }
             return Err(GateAnswer::Cut);
         }
         let is_watched = offer.counters.arrival_watcher.get().is_some();

@@ -200,7 +200,7 @@ async fn relay(
     rng: ChaCha8Rng,
 ) {
     let outbound = tokio::select! {
-        outbound = connect_unless_cut(connect, forward.gate, backward.gate) => outbound,
+        outbound = connect_unless_cut(connect, forward, backward) => outbound,
         _ = resets.changed() => None,
     };
     let Some(outbound) = outbound else {
@@ -221,12 +221,12 @@ async fn relay(
 /// Makes a connection attempt across a link that may be cut. Returns `None` if it fails.
 async fn connect_unless_cut(
     connect: impl Future<Output = Option<TcpStream>>,
-    forward: &Gate,
-    backward: &Gate,
+    forward: Direction<'_>,
+    backward: Direction<'_>,
 ) -> Option<TcpStream> {
     // An attempt during a cut reaches no node. Fail it at the heal, so that its owner tries again
     // at once.
-    if forward.shape().cut {
+    if forward.gate.shape().cut {
         healed(forward).await;
         return None;
     }
@@ -267,10 +267,11 @@ async fn both_ways(
     }
 }
 
-/// Waits until the gate is not cut.
-async fn healed(gate: &Gate) {
-    let mut changes = gate.changes();
-    while gate.shape().cut {
+/// Holds an attempt to connect, or its refusal, until the link is not cut.
+async fn healed(direction: Direction<'_>) {
+    let mut changes = direction.gate.changes();
+    while direction.gate.shape().cut {
+        direction.counters.held();
         if changes.changed().await.is_err() {
             return;
         }

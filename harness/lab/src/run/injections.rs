@@ -15,6 +15,7 @@ use super::own_test::faults;
 use crate::lab::Lab;
 use crate::lab::injection::{Injection, Prepared};
 use crate::lab::verification::{Seen, too_late};
+use crate::link::IdleCut;
 use restarts::WithRestarts;
 
 type Table = BTreeMap<u64, Arc<AsyncMutex<Box<dyn Injection>>>>;
@@ -26,6 +27,8 @@ pub(crate) struct Injections {
     /// How long an injection or a heal may take.
     pub(crate) timeout: Duration,
     active: Arc<Mutex<Table>>,
+    /// The healed cuts that have held nothing back, until the run takes note of them.
+    idle_cuts: Arc<Mutex<BTreeMap<u64, IdleCut>>>,
     /// The context for the faults that the user defines in the scenario, which work alike in every
     /// lab.
     declared: Option<Arc<TestContext>>,
@@ -37,6 +40,7 @@ impl Injections {
             lab,
             timeout,
             active: Arc::default(),
+            idle_cuts: Arc::default(),
             declared: None,
         }
     }
@@ -105,7 +109,15 @@ impl Injections {
         };
         let note = self.limited("heal", Box::pin(attempts)).await?;
         self.active().remove(&id);
+        if let Some(idle) = injection.idleness() {
+            locked(&self.idle_cuts).insert(id, idle);
+        }
         Ok(note)
+    }
+
+    /// Says once whether a healed injection was a cut that has held nothing back.
+    pub(crate) fn take_idleness(&self, id: u64) -> Option<IdleCut> {
+        locked(&self.idle_cuts).remove(&id)
     }
 
     /// Heals the faults that would outlive the run. Returns what is left for the user to do.
@@ -129,6 +141,10 @@ impl Injections {
     }
 
     fn active(&self) -> MutexGuard<'_, Table> {
-        self.active.lock().unwrap_or_else(PoisonError::into_inner)
+        locked(&self.active)
     }
+}
+
+fn locked<T>(table: &Mutex<T>) -> MutexGuard<'_, T> {
+    table.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -548,6 +548,11 @@ impl RunLoop {
                 }
             }
             FaultReport::Healed(injection, seen) => {
+                if let Some(idle) = self.injections.take_idleness(injection)
+                    && self.conductor.note_idle_cut(injection, idle)
+                {
+                    self.journal.was_idle(injection);
+                }
                 let written = self.journal.healed(injection, &seen);
                 written.map_err(LabError::write(&self.journal_path))?;
                 match seen {

@@ -218,6 +218,7 @@ fn unmet_requirement(shortcoming: &Shortcoming, evidence: &Evidence<'_>) -> Proo
         | Shortcoming::Misread { .. } => Proof::Calls,
         Shortcoming::NoFaultTookEffect { .. }
         | Shortcoming::FewFaultsTookEffect { .. }
+        | Shortcoming::IdleCuts { .. }
         | Shortcoming::FaultsOutOfTime { .. } => Proof::Faults,
         Shortcoming::Interrupted { .. } | Shortcoming::Unfinished => Proof::Recording,
         Shortcoming::HealFailed { .. } if evidence.was_cut_off() => Proof::Recording,
@@ -240,6 +241,7 @@ fn requirement_state(shortcoming: &Shortcoming, evidence: &Evidence<'_>) -> Proo
         | Shortcoming::NothingDuringFaults
         | Shortcoming::NoFaultTookEffect { .. }
         | Shortcoming::FewFaultsTookEffect { .. }
+        | Shortcoming::IdleCuts { .. }
         | Shortcoming::FaultsOutOfTime { .. }
         | Shortcoming::Interrupted { .. } => ProofState::Thin,
 

@@ -46,6 +46,9 @@ fn lacks_faults_before(finding: &Finding, evidence: &Evidence<'_>) -> bool {
     if let Some(seen) = evidence.observations() {
         tries.retain(|record| !seen.absences.contains(&record.injection));
     }
+    for cut in evidence.summary.idle_cuts() {
+        tries.retain(|record| record.injection != cut.injection);
+    }
     // A finding about the whole run, such as a low availability, has no time.
     if finding.time.0 > 0 {
         tries.retain(|record| record.requested_at <= finding.time);

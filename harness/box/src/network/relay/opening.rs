@@ -42,6 +42,9 @@ impl Network {
 
         // During a network partition the server is out of reach, so connect only the client's half.
         if self.links.is_severed(route) {
+            let (from, to) = route;
+            self.links.count_hold((from, to));
+            self.links.count_hold((to, from));
             self.connect_client_to_relay(descriptor, client, client_side, endpoints, route)?;
             // Older versions let this `connect` succeed, and replays of their runs still do.
             let emulates_handshake = self.behaviours.has_tcp_states;

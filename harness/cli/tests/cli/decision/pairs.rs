@@ -232,6 +232,6 @@ fn a_silent_service_keeps_the_nodes_from_being_accused_and_an_unused_one_tests_n
             "run --lab netns --seed 1 --nemesis cut-service",
         )
         .exits_with(4)
-        .says(&["no node has connected to the service db"]);
+        .says(&["no partition was tested: let the nodes reach the service"]);
     }
 }

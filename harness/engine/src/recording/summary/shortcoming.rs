@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testimony_core::Model;
 
-use super::{Recovery, RunSummary, Trouble, commits};
+use super::{Recovery, RunSummary, Trouble, commits, idle_cuts};
 use crate::plan::{Plan, RunSpec, Script};
 use crate::units::number::counted;
 use crate::units::span;
@@ -123,6 +123,13 @@ pub enum Shortcoming {
         /// The least number of calls that had to complete.
         needed: u64,
     },
+    /// No cut has held back anything that the nodes sent.
+    IdleCuts {
+        /// The number of cuts.
+        count: u64,
+        /// What to change, in words.
+        advice: String,
+    },
 }
 
 /// Lists the reasons why a run tested too little to count as a pass. `plan` matters only if it
@@ -143,6 +150,7 @@ pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortco
     let mut found = check_ran_to_end(summary);
     found.extend(check_misread_answers(summary));
     found.extend(check_workload(summary, plan));
+    found.extend(idle_cuts::check(summary, plan));
     found.extend(check_faults(summary));
     found.extend(check_recovery_and_final_reads(summary));
     found
@@ -290,7 +298,9 @@ fn check_faults(summary: &RunSummary) -> Vec<Shortcoming> {
     let mut found = Vec::new();
     found.extend(check_time_for_faults(summary));
 
-    let attempted = totals.planned.saturating_sub(count_skipped_faults(summary));
+    // An idle cut has neither tested nor failed.
+    let left_aside = count_skipped_faults(summary) + summary.idle_cuts().count() as u64;
+    let attempted = totals.planned.saturating_sub(left_aside);
     if attempted > 0 && totals.verified == 0 {
         found.push(Shortcoming::NoFaultTookEffect { planned: attempted });
     } else if totals.verified * 2 < attempted {
@@ -416,6 +426,9 @@ impl fmt::Display for Shortcoming {
             ),
             Shortcoming::FaultsOutOfTime { count, reason } => {
                 f.write_str(&describe_out_of_time(*count, reason))
+            }
+            Shortcoming::IdleCuts { count, advice } => {
+                f.write_str(&idle_cuts::describe(*count, advice))
             }
             Shortcoming::HealFailed { count } => f.write_str(&describe_not_healed(*count)),
             Shortcoming::NotRecovered { silent } => f.write_str(&describe_not_recovered(silent)),

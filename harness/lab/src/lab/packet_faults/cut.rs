@@ -11,7 +11,7 @@ use tokio::time::sleep;
 use super::network::{PASS_DEADLINE, PacketLinks, PacketNetwork};
 use crate::lab::injection::Injection;
 use crate::lab::verification::{Seen, error_text, prefix_error};
-use crate::link::LinkFault;
+use crate::link::{IdleCut, LinkFault};
 use crate::namespaces::netns::LinkCounts;
 
 /// How often the network is asked what it has dropped.
@@ -22,6 +22,7 @@ pub(super) struct PacketCut<N> {
     fault: Arc<LinkFault>,
     /// Each link's counts of dropped and passed packets when the cut began.
     counts_at_cut: Option<LinkCounts>,
+    idleness: Option<IdleCut>,
 }
 
 impl<N> PacketCut<N> {
@@ -30,6 +31,7 @@ impl<N> PacketCut<N> {
             network,
             fault,
             counts_at_cut: None,
+            idleness: None,
         }
     }
 }
@@ -40,12 +42,16 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
         Box::pin(async {
             let net = &self.network.net;
             let links = &self.fault.links;
+            let newly_cut = self.network.faults.open(&self.fault);
             self.network.faults.add(&self.fault);
             net.cut(links).await.map_err(error_text)?;
 
-            let counts_at_cut = net.counts().await.map_err(error_text)?;
+            let mut counts_at_cut = net.counts().await.map_err(error_text)?;
             probe_until_all_drop(net, links, &counts_at_cut).await?;
 
+            // What a link has dropped before it was first counted is this cut's doing too.
+            let dropped = &mut counts_at_cut.dropped;
+            dropped.retain(|link, _| !newly_cut.contains(&link));
             self.counts_at_cut = Some(counts_at_cut);
             Ok(Some(format!("{} links seen to drop packets", links.len())))
         })
@@ -63,12 +69,23 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
             let mut open = BTreeSet::from_iter(faults.open(&self.fault).into_iter().cloned());
             open.retain(|link| now.dropped.contains_key(link));
             net.join(&open).await.map_err(error_text)?;
-            let since = self.counts_at_cut.take();
+
+            let mut seen = Ok(None);
+            if let Some(since) = self.counts_at_cut.take() {
+                let lost = links.iter().map(|link| now.dropped_since(&since, link));
+                let lost: u64 = lost.sum();
+                let sent = now.passed.keys().map(|link| now.passed_since(&since, link));
+                self.idleness = IdleCut::of(lost, sent.sum());
+                seen = check_nothing_passed(&since, &now, links)
+                    .map(|()| Some(format!("{lost} of the nodes' packets had been dropped")));
+            }
             try_join_all(open.iter().map(|link| passes(net, link))).await?;
-            since.map_or(Ok(()), |since| check_nothing_passed(&since, &now, links))?;
-            let lost: u64 = links.iter().map(|link| dropped(&now, link)).sum();
-            Ok(Some(format!("{lost} packets had been dropped")))
+            seen
         })
+    }
+
+    fn idleness(&self) -> Option<IdleCut> {
+        self.idleness
     }
 }
 

@@ -40,8 +40,8 @@ pub(super) struct Sidecars {
     probes_sent: AtomicU64,
     /// The names that belong to nodes, and not to services.
     nodes: BTreeSet<NodeName>,
-    /// How many of the probes were sent from one node to another.
-    probes_sent_between_nodes: AtomicU64,
+    /// How many of the probes were sent along each link.
+    probes_by_link: Mutex<BTreeMap<Link, u64>>,
     listener: Arc<ReportListener>,
 }
 
@@ -95,7 +95,7 @@ impl Sidecars {
             listener,
             // Probes are test packets that show whether a fault has taken effect.
             probes_sent: AtomicU64::new(0),
-            probes_sent_between_nodes: AtomicU64::new(0),
+            probes_by_link: Mutex::default(),
         };
 
         // Tell each sidecar about the others, so that it can forward packets to them.
@@ -151,9 +151,10 @@ impl Sidecars {
     /// Whether faults of links between nodes were injected although no packet except their probes
     /// used such a link.
     pub(super) async fn carried_only_probes(&self) -> bool {
-        let probes = self.probes_sent_between_nodes.load(Ordering::Relaxed);
         let mut links = self.links();
         links.retain(|link| self.joins_nodes(link));
+        let by_link = locked(&self.probes_by_link).clone();
+        let probes: u64 = links.iter().filter_map(|link| by_link.get(link)).sum();
         let counts = try_join_all(links.iter().map(|link| self.treated(link))).await;
         let came = counts.map(|counts| counts.iter().map(|counts| counts.came).sum::<u64>());
         probes > 0 && came.is_ok_and(|came| came <= probes)
@@ -285,6 +286,7 @@ impl PacketNetwork for Sidecars {
                 }
             }
         }
+        counts.probes.clone_from(&locked(&self.probes_by_link));
         Ok(counts)
     }
 
@@ -293,10 +295,9 @@ impl PacketNetwork for Sidecars {
         let address = address.ok_or(io::ErrorKind::NetworkUnreachable)?;
         let to = (address, self.end(&link.to)?.probe_port).into();
         let number = self.probes_sent.fetch_add(1, Ordering::Relaxed) + 1;
-        if self.joins_nodes(link) {
-            self.probes_sent_between_nodes
-                .fetch_add(1, Ordering::Relaxed);
-        }
+        *locked(&self.probes_by_link)
+            .entry(link.clone())
+            .or_default() += 1;
         self.send(&link.from, Order::Probe(to, number))?;
         Ok(number)
     }

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep};
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
 use crate::lab::verification::error_text;
-use crate::link::LinkFault;
+use crate::link::{IdleCut, LinkFault};
 use crate::namespaces::netns::ClientThread;
 
 const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault \
@@ -67,8 +67,33 @@ pub(crate) trait Network: Any + Send + Sync {
     }
 }
 
-/// The links that a fault has to find in use, or else the nodes bypass them: those to the service
-/// that it hits, or those between the nodes.
+/// Two counts of the nodes' traffic, which only grow.
+#[derive(Clone, Copy)]
+struct CutCounts {
+    /// What cuts have held back on the links of one fault.
+    held: u64,
+    /// What the nodes have sent over all links.
+    sent: u64,
+}
+
+/// Compares the counts around a cut. Only the first try of its heal counts, since that ends the cut.
+#[derive(Default)]
+struct CutWatch {
+    /// The counts from just before the cut, so that bytes which are under way count as held.
+    before: Option<CutCounts>,
+    idleness: Option<IdleCut>,
+}
+
+impl CutWatch {
+    fn end(&mut self, now: CutCounts) {
+        if let Some(before) = self.before.take() {
+            self.idleness = IdleCut::of(now.held - before.held, now.sent - before.sent);
+        }
+    }
+}
+
+/// The links that a fault other than a cut has to find in use, or else the nodes bypass them: those
+/// to the service that it hits, or those between the nodes.
 struct UsedLinks<'a> {
     services: &'a [NodeName],
     hit: Option<&'a NodeName>,

@@ -156,7 +156,9 @@ impl BridgeNetwork {
 
     /// How many packets were dropped and passed.
     pub(crate) async fn counts(&self) -> io::Result<LinkCounts> {
-        self.filter.counts().await
+        let mut counts = self.filter.counts().await?;
+        counts.probes = self.prober.sent();
+        Ok(counts)
     }
 
     /// Sends one packet along a link, and returns its number.

@@ -7,6 +7,7 @@ use testimony_engine::{Action, BoxFuture, NodeName};
 use crate::lab::Lab;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::Seen;
+use crate::link::IdleCut;
 
 /// A heal may be cut off at any point and called again, so this keeps what is left to do.
 pub(super) struct WithRestarts {
@@ -17,6 +18,7 @@ pub(super) struct WithRestarts {
     unhealed: Option<Box<dyn Injection>>,
     nodes: Vec<NodeName>,
     notes: Vec<String>,
+    idleness: Option<IdleCut>,
 }
 
 impl WithRestarts {
@@ -32,6 +34,7 @@ impl WithRestarts {
             unhealed: Some(fault),
             nodes,
             notes: Vec::new(),
+            idleness: None,
         }
     }
 
@@ -39,6 +42,7 @@ impl WithRestarts {
         loop {
             if let Some(unhealed) = &mut self.unhealed {
                 self.notes.extend(unhealed.heal().await?);
+                self.idleness = self.idleness.or(unhealed.idleness());
                 self.unhealed = None;
             }
             let Some(node) = self.nodes.last().cloned() else {
@@ -68,6 +72,10 @@ impl Injection for WithRestarts {
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(self.heal_and_restart())
+    }
+
+    fn idleness(&self) -> Option<IdleCut> {
+        self.idleness
     }
 
     fn manual_heal(&self) -> Option<String> {

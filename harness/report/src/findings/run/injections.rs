@@ -21,6 +21,7 @@ impl RunFacts<'_> {
         let counted = [
             (all.verified, "verified"),
             (all.healed, "healed"),
+            (self.summary.idle_cuts().count() as u64, "idle"),
             (all.skipped, "skipped"),
             (all.failed, "without effect"),
             (all.heal_failed, "not healed"),
@@ -109,8 +110,11 @@ fn describe_fault(fault: &InjectionRecord, from: u64, to: u64, run: &RunFacts<'_
     let start = time_format.say(from);
     let end = time_format.say(to);
 
+    let mut idle_cuts = run.summary.idle_cuts();
     let when = if fault.verified {
         format!("{start} to {end} s")
+    } else if idle_cuts.any(|cut| cut.injection == fault.injection) {
+        format!("{start} to {end} s, idle")
     } else {
         format!("requested at {start} s, not verified")
     };
@@ -129,6 +133,7 @@ pub(super) fn trouble_in_words(group: &[&InjectionTrouble], run: &RunFacts<'_>) 
         Trouble::Skipped | Trouble::OutOfTime | Trouble::NodeRefused => "skipped",
         Trouble::Failed => "not seen to take effect",
         Trouble::HealFailed => "not seen to be healed",
+        Trouble::Idle | Trouble::Silent => "idle",
     };
     let reason = phrase::printable(&group[0].reason);
     format!("{noun} {names} {verb} {problem}: {reason}")

@@ -14,7 +14,7 @@ use crate::lab::death::Death;
 use crate::lab::verification::Seen;
 use crate::labs::local::LocalLab;
 use crate::labs::local::network::proxies::Proxies;
-use crate::link::{Links, Shape};
+use crate::link::{IdleCut, Links, Shape};
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::run::injections::Injections;
@@ -133,6 +133,7 @@ async fn a_cut_is_seen_and_its_heal_lets_through_what_waited() {
         note.ends_with("bytes had waited") && !note.starts_with("0 "),
         "{note}"
     );
+    assert_eq!(scene.faults.take_idleness(1), None);
     let after = || {
         proxies(&scene.site)
             .traffic(&"n1>n2".parse().unwrap())
@@ -144,15 +145,17 @@ async fn a_cut_is_seen_and_its_heal_lets_through_what_waited() {
 /// Nodes that know each other's own addresses go around the links. A run in which partitions did
 /// nothing passed for that reason.
 #[tokio::test]
-async fn links_that_no_node_uses_cannot_be_cut_or_slowed() {
+async fn links_that_no_node_uses_cannot_be_slowed_and_their_cut_is_idle() {
     let scene = Scene::empty(Fake::default()).await;
     let cut = Action::Cut {
         links: links("n1>n2"),
     };
-    for action in [cut, slow("n1>n2", 50)] {
-        let refused = scene.inject(&action).await.unwrap_err();
-        assert!(refused.contains("{peers}"), "{refused}");
-    }
+    scene.inject(&cut).await.unwrap();
+    scene.faults.heal(1).await.unwrap();
+    assert_eq!(scene.faults.take_idleness(1), Some(IdleCut::Silent));
+
+    let refused = scene.inject(&slow("n1>n2", 50)).await.unwrap_err();
+    assert!(refused.contains("{peers}"), "{refused}");
 }
 
 #[tokio::test]

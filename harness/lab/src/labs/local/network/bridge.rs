@@ -21,11 +21,11 @@ use crate::namespaces::packets::{Counts, Treatment};
 pub(crate) struct Bridge {
     pub(crate) links: Arc<PacketLinks<BridgeNetwork>>,
     services: Vec<NodeName>,
-    /// The links that are known to have carried a packet.
+    /// The links that are known to have carried a packet of the nodes.
     used: Mutex<BTreeSet<Link>>,
 }
 
-/// Sends no probe until the links are in use, because the kernel counts probes as well.
+/// A fault other than a cut, which fails unless the links are in use.
 struct FaultOfUsedLinks {
     bridge: Arc<Bridge>,
     fault: Arc<LinkFault>,
@@ -58,9 +58,8 @@ impl Bridge {
         let needed = UsedLinks::of(fault, &self.services);
         let mut used = self.used.lock().await;
         if !used.iter().any(|link| needed.contains(link)) {
-            let mut passed = self.links.net.counts().await.map_err(error_text)?.passed;
-            passed.retain(|_, packets| *packets > 0);
-            used.extend(passed.into_keys());
+            let counts = self.links.net.counts().await.map_err(error_text)?;
+            used.extend(counts.used_links().cloned());
         }
 
         if used.iter().any(|link| needed.contains(link)) {
@@ -92,8 +91,7 @@ impl Injection for FaultOfUsedLinks {
 
 impl Network for Bridge {
     fn cut(self: Arc<Self>, fault: Arc<LinkFault>) -> Prepared {
-        let prepared = packet_faults::cut(Arc::clone(&self.links), Arc::clone(&fault));
-        self.if_used(fault, prepared)
+        packet_faults::cut(Arc::clone(&self.links), fault)
     }
 
     fn report_sends(&self, sink: EventSink) {

@@ -8,11 +8,11 @@ use futures_util::future::{join_all, try_join_all};
 use testimony_engine::{BoxFuture, Link, NodeName};
 use tokio::time::Instant;
 
-use super::{Network, UsedLinks, reset_when_connected};
+use super::{CutCounts, CutWatch, Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, error_text};
-use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, Shape, Traffic};
+use crate::link::{Effect, IdleCut, LinkFault, LinkFaults, Links, Probe, Shape, Traffic};
 
 /// How long to watch that a probe's byte does not cross a newly cut link. On a healthy link, a byte
 /// takes far less.
@@ -39,6 +39,7 @@ impl Network for Proxies {
             proxies: self,
             fault,
             evidence: None,
+            watch: CutWatch::default(),
         })
     }
 
@@ -47,6 +48,7 @@ impl Network for Proxies {
             proxies: self,
             fault,
             traffic: BTreeMap::new(),
+            watch: CutWatch::default(),
         })
     }
 
@@ -86,6 +88,7 @@ struct ProxyCut {
     proxies: Arc<Proxies>,
     fault: Arc<LinkFault>,
     evidence: Option<CutEvidence>,
+    watch: CutWatch,
 }
 
 /// The counters and probes with which the heal verifies that the cut held, and that the links work
@@ -104,6 +107,7 @@ impl Injection for ProxyCut {
         Box::pin(async {
             let proxies = &self.proxies;
             let links = &self.fault.links;
+            self.watch.before = Some(proxies.cut_counts(&self.fault));
             let mut probes = proxies.apply_under_probes(&self.fault).await?;
             let traffic = proxies.traffic(&self.fault)?;
             let watches = probes.iter_mut().map(|(link, probe)| crosses(link, probe));
@@ -124,9 +128,14 @@ impl Injection for ProxyCut {
         Box::pin(async {
             let CutEvidence { traffic, probes } = self.evidence.take().unwrap_or_default();
             let waited = self.proxies.check_nothing_passed(&traffic);
+            self.watch.end(self.proxies.cut_counts(&self.fault));
             self.proxies.heal(&self.fault, probes).await?;
             Ok(Some(format!("{} bytes had waited", waited?)))
         })
+    }
+
+    fn idleness(&self) -> Option<IdleCut> {
+        self.watch.idleness
     }
 }
 
@@ -137,6 +146,7 @@ struct CountedCut {
     fault: Arc<LinkFault>,
     /// The nodes' traffic when the cut began.
     traffic: BTreeMap<Link, Traffic>,
+    watch: CutWatch,
 }
 
 impl Injection for CountedCut {
@@ -145,9 +155,10 @@ impl Injection for CountedCut {
             proxies,
             fault,
             traffic,
+            watch,
         } = self;
         Box::pin(async move {
-            proxies.check_used(fault)?;
+            watch.before = Some(proxies.cut_counts(fault));
             proxies.set(proxies.faults.add(fault))?;
             *traffic = proxies.traffic(fault)?;
             Ok(None)
@@ -159,12 +170,18 @@ impl Injection for CountedCut {
             proxies,
             fault,
             traffic,
+            watch,
         } = self;
         Box::pin(async move {
             let waited = proxies.check_nothing_passed(&std::mem::take(traffic));
+            watch.end(proxies.cut_counts(fault));
             proxies.set(proxies.faults.remove(fault))?;
             Ok(Some(format!("{} bytes had waited", waited?)))
         })
+    }
+
+    fn idleness(&self) -> Option<IdleCut> {
+        self.watch.idleness
     }
 }
 
@@ -181,6 +198,7 @@ impl Injection for ProxyShape {
             if damaged > 0 || shape == Shape::default() {
                 return Err(UNSUPPORTED.to_owned());
             }
+            proxies.check_used(fault)?;
             let probes = proxies.apply_under_probes(fault).await?;
             if probes.is_empty() {
                 Err(ALL_CUT.to_owned())
@@ -216,9 +234,15 @@ impl Proxies {
         }
     }
 
+    fn cut_counts(&self, fault: &LinkFault) -> CutCounts {
+        CutCounts {
+            held: self.links.holds(&fault.links),
+            sent: self.links.uses(),
+        }
+    }
+
     /// Opens a probe on each link that is not cut, and then lets the fault begin.
     async fn apply_under_probes(&self, fault: &Arc<LinkFault>) -> Result<Probes, String> {
-        self.check_used(fault)?;
         let opened = try_join_all(fault.links.iter().map(|link| self.links.probe(link))).await;
         let opened = opened.map_err(|error| format!("no probe: {error}"))?;
         self.set(self.faults.add(fault))?;

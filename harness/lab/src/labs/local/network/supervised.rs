@@ -13,11 +13,11 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::task::JoinSet;
 
-use super::{Network, UsedLinks, reset_when_connected};
+use super::{CutCounts, CutWatch, Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared};
 use crate::lab::verification::{Seen, error_text};
-use crate::link::{Effect, LinkFault, LinkFaults};
+use crate::link::{Effect, IdleCut, LinkFault, LinkFaults};
 use crate::namespaces::netns::ClientThread;
 use crate::os::process::path_of_host;
 use crate::recording::messages::Messages;
@@ -76,8 +76,7 @@ impl Supervised {
         Vec::from_iter(fault.links.iter().filter_map(|link| self.route(link)))
     }
 
-    /// Whether no node has used any of the links that `counts` selects.
-    fn are_unused(&self, counts: impl Fn(&Link) -> bool) -> bool {
+    fn routes_among_all(&self, counts: impl Fn(&Link) -> bool) -> Vec<Route> {
         let mut routes = Vec::new();
         for (sender, from) in &self.hosts {
             for (receiver, to) in &self.hosts {
@@ -86,7 +85,21 @@ impl Supervised {
                 }
             }
         }
-        inside::count(Count::Uses, routes).is_ok_and(|uses| uses == 0)
+        routes
+    }
+
+    /// Whether no node has used any of the links that `counts` selects.
+    fn are_unused(&self, counts: impl Fn(&Link) -> bool) -> bool {
+        inside::count(Count::Uses, self.routes_among_all(counts)).is_ok_and(|uses| uses == 0)
+    }
+
+    fn cut_counts(&self, fault: &LinkFault) -> Result<CutCounts, String> {
+        let count = |what, routes| inside::count(what, routes).map_err(error_text);
+        let all = self.routes_among_all(|_| true);
+        Ok(CutCounts {
+            held: count(Count::Holds, self.routes(fault))? as u64,
+            sent: (count(Count::Sent, all.clone())? + count(Count::Uses, all)?) as u64,
+        })
     }
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
@@ -121,6 +134,7 @@ impl Network for Supervised {
             network: self,
             fault,
             before: None,
+            watch: CutWatch::default(),
         })
     }
 
@@ -148,6 +162,7 @@ struct Disturbance {
     network: Arc<Supervised>,
     fault: Arc<LinkFault>,
     before: Option<ByteCounts>,
+    watch: CutWatch,
 }
 
 impl Injection for Disturbance {
@@ -156,10 +171,11 @@ impl Injection for Disturbance {
             let network = &self.network;
             let fault = &self.fault;
             let needed = UsedLinks::of(fault, &network.services);
-            if network.are_unused(|link| needed.contains(link)) {
+            if fault.effect.shape.cut {
+                self.watch.before = Some(network.cut_counts(fault)?);
+            } else if network.are_unused(|link| needed.contains(link)) {
                 return Err(needed.complaint());
-            }
-            if !fault.effect.shape.cut && network.faults.open(fault).is_empty() {
+            } else if network.faults.open(fault).is_empty() {
                 return Err(ALL_CUT.to_owned());
             }
             network.set(network.faults.add(fault))?;
@@ -173,6 +189,9 @@ impl Injection for Disturbance {
         Box::pin(async {
             let network = &self.network;
             let fault = &self.fault;
+            if fault.effect.shape.cut {
+                self.watch.end(network.cut_counts(fault)?);
+            }
             let now = network.counts(fault)?;
             network.set(network.faults.remove(fault))?;
             let before = self.before.take().unwrap_or(now);
@@ -184,6 +203,10 @@ impl Injection for Disturbance {
                 (false, _) => Ok(Some(format!("{crossed} bytes had crossed under the fault"))),
             }
         })
+    }
+
+    fn idleness(&self) -> Option<IdleCut> {
+        self.watch.idleness
     }
 }
 

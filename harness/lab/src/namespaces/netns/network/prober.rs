@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use testimony_engine::{Link, NodeName};
@@ -21,6 +21,7 @@ const PATIENCE: Duration = Duration::from_millis(20);
 pub(crate) struct Prober {
     sockets: BTreeMap<NodeName, (Arc<UdpSocket>, SocketAddr)>,
     next: AtomicU64,
+    sent: Mutex<BTreeMap<Link, u64>>,
     heard: watch::Sender<BTreeSet<u64>>,
     _receivers: JoinSet<()>,
 }
@@ -40,6 +41,7 @@ impl Prober {
         Prober {
             sockets: shared,
             next: AtomicU64::new(1),
+            sent: Mutex::default(),
             heard,
             _receivers: receivers,
         }
@@ -52,7 +54,15 @@ impl Prober {
         let (socket, _) = self.sockets.get(&link.from).ok_or_else(unknown)?;
         let (_, destination) = self.sockets.get(&link.to).ok_or_else(unknown)?;
         socket.send_to(&number.to_be_bytes(), destination).await?;
+        let mut sent = self.sent.lock().unwrap_or_else(PoisonError::into_inner);
+        *sent.entry(link.clone()).or_default() += 1;
         Ok(number)
+    }
+
+    /// How many probes were sent along each link.
+    pub(crate) fn sent(&self) -> BTreeMap<Link, u64> {
+        let sent = self.sent.lock().unwrap_or_else(PoisonError::into_inner);
+        sent.clone()
     }
 
     /// Whether the packet of that number has arrived.
