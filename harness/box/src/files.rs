@@ -8,6 +8,7 @@ mod allocation;
 mod listing;
 mod procfs;
 mod status;
+mod terminal;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -23,6 +24,7 @@ use crate::kernel::tracee::Tracee;
 use crate::kernel::{int, register};
 use crate::machine::Machine;
 use crate::machine::call::{Answer, Call, Reply};
+use crate::machine::descriptor::FileId;
 use crate::machine::thread::OpenFile;
 use crate::sandbox::facts::FILES;
 use crate::sandbox::mounts::{OWN_FOLDERS, SUPERVISOR_FOLDER};
@@ -62,6 +64,8 @@ pub(crate) struct Files {
     listings: Listings,
     /// The files of the project that the run has opened for writing.
     written: BTreeSet<PathBuf>,
+    /// The pipes that programs take for terminals.
+    pub(crate) terminals: BTreeSet<FileId>,
 }
 
 impl Files {
@@ -71,6 +75,7 @@ impl Files {
             inodes: Inodes::default(),
             listings: BTreeMap::new(),
             written: BTreeSet::new(),
+            terminals: BTreeSet::new(),
         }
     }
 

@@ -58,6 +58,16 @@ pub fn move_to(host: Host) -> io::Result<()> {
     ask(&Request::MoveTo(host)).map(drop)
 }
 
+/// Makes a program that has this pipe as its standard output take it for a terminal.
+///
+/// # Errors
+/// Outside the box.
+#[doc(hidden)]
+pub fn present_as_terminal(pipe: BorrowedFd<'_>) -> io::Result<()> {
+    let pipe = pipe.as_raw_fd();
+    ask(&Request::PresentAsTerminal { pipe }).map(drop)
+}
+
 /// Sets the faults of these links, all at one moment.
 ///
 /// # Errors

@@ -1,7 +1,6 @@
 //! Takes a scenario to a plan, and a plan to a finished run.
 
 #[cfg(feature = "cli")]
-mod buffering;
 #[cfg(feature = "cli")]
 pub(crate) mod labs;
 #[cfg(feature = "cli")]

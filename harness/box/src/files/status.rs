@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rustix::fs::Stat;
 use rustix::io::Errno;
 
-use super::{Files, Origin, is_hidden, path_of, path_of_descriptor};
+use super::{Files, Origin, is_hidden, path_of, path_of_descriptor, terminal};
 use crate::clocks::wall_clock::WallClock;
 use crate::clocks::{NANOSECOND, START, encode_duration};
 use crate::kernel::register;
@@ -137,6 +137,10 @@ impl Files {
         if is_folder {
             status.links = 1;
             status.size = BLOCK;
+        }
+        if self.terminals.contains(&file) {
+            status.mode = terminal::MODE.into();
+            status.rdev = terminal::DEVICE;
         }
 
         // System files keep their real mtime, which their package sets. Python and Java validate

@@ -31,8 +31,8 @@ const LIMITS: [(Resource, u64); 3] = [
 /// A call that stops only if one of its arguments has a certain value.
 struct StoppedForm {
     number: i64,
-    argument: usize,
-    value: u32,
+    /// The index of each such argument, with its value.
+    arguments: &'static [(usize, u32)],
 }
 
 #[expect(
@@ -42,13 +42,14 @@ struct StoppedForm {
 const STOPPED_FORMS: [StoppedForm; 2] = [
     StoppedForm {
         number: libc::SYS_rt_sigaction,
-        argument: 0,
-        value: libc::SIGCHLD.cast_unsigned(),
+        arguments: &[(0, libc::SIGCHLD.cast_unsigned())],
     },
     StoppedForm {
         number: libc::SYS_ioctl,
-        argument: 1,
-        value: libc::SIOCGIFCONF as u32,
+        arguments: &[
+            (0, libc::STDOUT_FILENO.cast_unsigned()),
+            (1, libc::SIOCGIFCONF as u32),
+        ],
     },
 ];
 
@@ -220,16 +221,23 @@ fn allow_call(number: u32) -> [sock_filter; 2] {
     ]
 }
 
-/// The instructions that stop the rule's call if its argument matches, and otherwise allow it. Any
-/// other call skips the last four.
-fn stop_only_with_argument(rule: &StoppedForm) -> [sock_filter; 5] {
-    [
-        skip_unless_equal(u32::try_from(rule.number).unwrap_or(u32::MAX), 4),
-        load(offset_of!(seccomp_data, args) + size_of::<u64>() * rule.argument),
-        skip_unless_equal(rule.value, 1),
-        return_verdict(libc::SECCOMP_RET_TRACE),
-        return_verdict(libc::SECCOMP_RET_ALLOW),
-    ]
+/// The instructions that stop the rule's call if an argument matches, and otherwise allow it. Any
+/// other call skips all but the first.
+fn stop_only_with_argument(rule: &StoppedForm) -> Vec<sock_filter> {
+    let mut checks = Vec::new();
+    for &(index, value) in rule.arguments {
+        checks.extend([
+            load(offset_of!(seccomp_data, args) + size_of::<u64>() * index),
+            skip_unless_equal(value, 1),
+            return_verdict(libc::SECCOMP_RET_TRACE),
+        ]);
+    }
+    checks.push(return_verdict(libc::SECCOMP_RET_ALLOW));
+
+    let number = u32::try_from(rule.number).unwrap_or(u32::MAX);
+    let skipped = u8::try_from(checks.len()).unwrap_or(u8::MAX);
+    checks.insert(0, skip_unless_equal(number, skipped));
+    checks
 }
 
 /// Appends the instructions that allow a call with all words of [`GO_POLL`], and stop any other.

@@ -154,7 +154,8 @@ impl Supervisor {
             SYS_dup | SYS_dup2 | SYS_dup3 => duplicates::duplicate(machine, call),
             SYS_fcntl => self.emulate_fcntl(call),
 
-            // The only `ioctl` that is intercepted is the one that lists the network interfaces.
+            // An `ioctl` is intercepted on the standard output, or if it lists network interfaces.
+            SYS_ioctl if call.int(0) == STDOUT_FILENO => self.files.control_output(machine, call),
             SYS_ioctl => self.network.list_interfaces(machine, call),
             SYS_socket => self.network.socket(machine, call),
 

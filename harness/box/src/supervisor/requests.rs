@@ -43,6 +43,11 @@ impl Supervisor {
                 self.survey.register_output_as_log(call.process);
             }
 
+            Request::PresentAsTerminal { pipe } => {
+                let pipe = machine.descriptor(call, pipe)?;
+                self.files.terminals.insert(pipe.id());
+            }
+
             // Disturb or observe the network links between hosts.
             Request::SetLinks(links) => network.set_links(links)?,
             Request::Reset(links) => return Reply::count(network.reset(&links)),

@@ -121,6 +121,9 @@ pub(crate) enum Request {
     },
     AllowHolds(bool),
     MoveTo(Host),
+    PresentAsTerminal {
+        pipe: i32,
+    },
     SetLinks(Vec<(Route, Conditions)>),
     Reset(Vec<Route>),
     Count(Count, Vec<Route>),

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use crate::example::workplace;
+use crate::example::{change, workplace};
 use crate::program::{Answer, file, text_of, typed};
 
 const SYSTEM: &str = "nodes = 2
@@ -124,7 +124,30 @@ fn a_line_that_a_virtual_node_never_flushes_is_found_unless_the_plan_is_older() 
     .says(&["| bad sum"]);
     let plan = text_of(at, "runs/latest/plan.toml");
     file(at, "older.toml", plan.replace("unbuffered = true\n", ""));
-    typed(at, "run older.toml").complains(&["the stdout of n1 is empty"]);
+    typed(at, "run older.toml")
+        .exits_with(4)
+        .says(&["n1 has logged nothing"]);
+}
+
+#[test]
+fn a_line_in_the_buffer_of_the_c_library_is_found_in_the_virtual_lab_without_its_colours() {
+    let Some(folder) = workplace() else { return };
+    let at = folder.path();
+    let lines = [CLIENTS, "findings.log = ['^bad sum$']"];
+    run_with(at, &lines, "run --dry-run").exits_with(0);
+    // With this variable, Python would turn the buffer of the C library off too.
+    change(at, "scenario.toml", "'server.py'", "'-E', 'server.py'");
+    let start = r"import ctypes, os
+assert os.isatty(1) and not os.isatty(2)
+ctypes.CDLL(None).puts(b'\x1b[31mbad sum\x1b[0m')";
+    let server = text_of(at, "server.py");
+    file(at, "server.py", format!("{start}\n{server}"));
+    typed(
+        at,
+        "run --lab virtual --nemesis none --nodes 1 --time 200ms",
+    )
+    .exits_with(1)
+    .says(&["| bad sum"]);
 }
 
 #[cfg(slow_tests)]

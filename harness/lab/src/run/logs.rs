@@ -23,6 +23,9 @@ pub(super) const SEARCHED_CHUNK_MAX: u64 = 16 << 20;
 /// later.
 const TRIGGER_INTERVAL: Duration = Duration::from_millis(10);
 
+/// A buffer for a file or a pipe is written in multiples of this size, wherever its lines end.
+const BUFFER_BLOCK: u64 = 4096;
+
 /// Both output files of every node.
 pub(super) struct LogFollower {
     files: Vec<LogFile>,
@@ -64,6 +67,27 @@ impl LogFollower {
     /// A node that has logged so fast that some of its lines were skipped, if there is one.
     pub(super) fn flooding(&self) -> Option<&NodeName> {
         Some(&self.files.iter().find(|file| file.has_skipped)?.node)
+    }
+
+    /// Whether the node may keep lines in a buffer: it has written nothing at all, or its standard
+    /// output ends inside a line, where a block does.
+    pub(super) fn seems_to_buffer(&mut self, node: &NodeName) -> bool {
+        let mut has_written = false;
+        for log in self.files.iter_mut().filter(|log| log.node == *node) {
+            let Some((file, length @ 1..)) = log.file.look() else {
+                continue;
+            };
+            has_written = true;
+            let mut last = [0];
+            if log.stream == Stream::Stdout
+                && length.is_multiple_of(BUFFER_BLOCK)
+                && file.read_exact_at(&mut last, length - 1).is_ok()
+                && last != *b"\n"
+            {
+                return true;
+            }
+        }
+        !has_written
     }
 
     /// Reports each line to the triggers of `plan`, until the future is dropped.
@@ -169,5 +193,24 @@ mod tests {
             follower.read(ended, |_, _, line| lines.push(line.to_owned()));
         }
         assert_eq!(lines, ["a", "bc", "d"]);
+    }
+
+    #[test]
+    fn a_node_seems_to_buffer_if_it_is_silent_or_writes_in_blocks() {
+        let root = tempfile::tempdir().unwrap();
+        let nodes = [NodeName::numbered(1)];
+        let folder = Folder::create(root.path(), &nodes).unwrap();
+        let block = "line\n".repeat(1_000)[..4096].to_owned();
+        for (stdout, stderr, expected) in [
+            ("", "", true),
+            ("", "started\n", false),
+            ("started\nhalf a li", "", false),
+            (&block, "started\n", true),
+        ] {
+            std::fs::write(folder.node(&nodes[0]).join("stdout"), stdout).unwrap();
+            std::fs::write(folder.node(&nodes[0]).join("stderr"), stderr).unwrap();
+            let seems = LogFollower::new(&folder, &nodes).seems_to_buffer(&nodes[0]);
+            assert_eq!(seems, expected, "{stdout:.20} {stderr}");
+        }
     }
 }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use testimony_engine::finding::{Convergence, Finding, FindingKind, Monitor, Shortage};
 use testimony_engine::proof::{Proof, Unchecked};
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{Conductor, Nanos, NodeName, Phase, RunSpec};
+use testimony_engine::{Conductor, Nanos, NodeName, NodeSource, Phase, RunSpec};
 use tokio::task::JoinSet;
 
 use super::logs::{LogFollower, SEARCHED_CHUNK_MAX};
@@ -40,6 +40,8 @@ pub(super) struct NodeWatch {
     nodes_that_must_agree: Vec<NodeName>,
     /// The nodes whose last log line is searched for patterns even if it lacks a newline.
     nodes_with_log_patterns: Vec<NodeName>,
+    /// Whether the nodes have no terminal, so that a searched line can stay in a buffer.
+    may_buffer: bool,
     /// Whether time is virtual, so that the load of the machine cannot matter.
     is_virtual: bool,
     sees_processes: bool,
@@ -81,6 +83,8 @@ impl NodeWatch {
             secrets: secrets_of(plan).unwrap_or_default(),
             nodes_that_must_agree: nodes_that_must_agree(plan, nodes),
             nodes_with_log_patterns: nodes_with_log_patterns(plan, nodes),
+            may_buffer: plan.lab_kind().row().nodes == NodeSource::Containers
+                || !plan.may_unbuffer(),
             promised_convergence: promised_convergence(lab.as_ref(), nodes),
             assertions: AssertionWatch::new(plan, folder),
             // A virtual run must not depend on the real machine's free memory and disk space.
@@ -294,6 +298,14 @@ impl NodeWatch {
         self.collect_sightings(now, conductor);
         for node in std::mem::take(&mut self.nodes_with_log_patterns) {
             self.read_logs(now, conductor, Some(&node));
+            if self.may_buffer && self.logs.seems_to_buffer(&node) {
+                let text = format!(
+                    "{node} has logged nothing, or writes its stdout in blocks, so `findings.log` \
+                     may have missed buffered lines: flush each line, and log one at the start."
+                );
+                let finding = Finding::untested(FindingKind::Log, now, text);
+                conductor.monitor().report(finding);
+            }
         }
         if self.awaits_convergence {
             conductor.monitor().leave_unsettled(now);

@@ -8,7 +8,7 @@ use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::DecidedRun;
 use crate::running::labs::{self, Launch, failed_start};
 use crate::running::virtual_lab::VirtualRun;
-use crate::running::{buffering, machine, planning, secrets};
+use crate::running::{machine, planning, secrets};
 use crate::shell::failure::Failure;
 
 /// Runs the plan in its lab, and judges it. A plan that cannot be started is refused before it gets
@@ -27,7 +27,6 @@ pub(super) fn perform(
         return runner.record(&virtual_lab.plan, |runner, folder| {
             virtual_lab
                 .run_and_judge(folder, runner.repeats_findings, |end| {
-                    buffering::warn(&spec, folder.path());
                     runner.judge(folder, end)
                 })
                 .map_err(|failure| failed_start::explain(failure, &spec, folder))
@@ -38,7 +37,6 @@ pub(super) fn perform(
         secrets::remove_from(folder.path(), secrets);
         let ended = ended.map_err(|failure| failed_start::explain(failure, &spec, folder));
         let end = secrets::redact(ended, secrets)?;
-        buffering::warn(&spec, folder.path());
         runner.judge(folder, end)
     })
 }

@@ -148,7 +148,8 @@ impl Project {
     }
 
     /// Sets `PYTHONUNBUFFERED` for a node, unless the compose file sets it. A terminal would
-    /// unbuffer more runtimes, but the engine would then mix stdout and stderr.
+    /// unbuffer more runtimes, but the engine would then give it to stderr too, and loggers that
+    /// change their format at a terminal would no longer match the user's patterns.
     pub(super) fn unbuffer(&mut self, node: &str) {
         let switch = &mut self.service(node)["environment"]["PYTHONUNBUFFERED"];
         if switch.is_null() {

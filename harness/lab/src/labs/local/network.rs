@@ -76,7 +76,7 @@ struct CutCounts {
     sent: u64,
 }
 
-/// Compares the counts around a cut. Only the first try of its heal counts, since that ends the cut.
+/// Compares the counts around a cut. The first try of its heal ends the cut, and so decides.
 #[derive(Default)]
 struct CutWatch {
     /// The counts from just before the cut, so that bytes which are under way count as held.

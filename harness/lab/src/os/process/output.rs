@@ -111,12 +111,8 @@ impl OutputCopy {
         Ok(())
     }
 
-    /// Lets [`catch_up`] find this copy, except in the virtual lab, where its extra reads would
-    /// change the replays of stored plans.
+    /// Lets [`catch_up`] find this copy.
     fn register_for_catch_up(self: &Arc<Self>) {
-        if testimony_box::inside::is_inside() {
-            return;
-        }
         let mut copies = copies();
         copies.retain(|copy| copy.strong_count() > 0);
         copies.push(Arc::downgrade(self));

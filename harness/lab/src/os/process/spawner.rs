@@ -12,7 +12,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::sync::{Arc, Mutex, Once, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 
 use rustix::process::Signal;
@@ -262,10 +262,10 @@ impl Start {
     }
 
     /// Makes the program flush its output after each line, if that was requested. Most programs do
-    /// so at a terminal, so this returns a pseudo-terminal to use as the standard output.
-    fn unbuffer(&self, command: &mut Command) -> Option<Terminal> {
+    /// so at a terminal, so this returns one to use as the standard output.
+    fn unbuffer(&self, command: &mut Command) -> io::Result<Option<Terminal>> {
         if !self.unbuffered {
-            return None;
+            return Ok(None);
         }
 
         for (name, value) in UNBUFFERING_VARIABLES {
@@ -274,15 +274,8 @@ impl Start {
             }
         }
 
-        // Use no terminal in the deterministic sandbox, because it passes bytes in real time.
-        if testimony_box::inside::is_inside() {
-            return None;
-        }
-        let terminal = Terminal::open()
-            .inspect_err(warn_once_of_missing_terminal)
-            .ok()?;
         command.envs(terminal::VARIABLES);
-        Some(terminal)
+        Terminal::open().map(Some)
     }
 
     /// Spawns the program with its output redirected to its log files. An interactive program gets
@@ -294,7 +287,7 @@ impl Start {
         secrets: &Arc<Secrets>,
     ) -> io::Result<Started> {
         let mut command = self.launcher_command(launcher);
-        let terminal = self.unbuffer(&mut command);
+        let terminal = self.unbuffer(&mut command)?;
         command.arg(&self.program).args(&self.args).envs(self.env);
 
         let mut logs = LogOpener::new(&self.stdout, terminal, secrets);
@@ -359,17 +352,6 @@ impl<'a> LogOpener<'a> {
             self.open(self.stdout_path)
         }
     }
-}
-
-/// Warns that no pseudo-terminal can be opened. Later calls do nothing.
-fn warn_once_of_missing_terminal(error: &io::Error) {
-    static WARNING: Once = Once::new();
-    WARNING.call_once(|| {
-        tracing::warn!(
-            "no pseudo-terminal can be opened ({error}), so this run misses the lines that a \
-             program keeps in its buffer: mount /dev/pts, or flush each line"
-        );
-    });
 }
 
 fn append(path: &Path) -> io::Result<File> {

@@ -4,12 +4,13 @@
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
-use std::os::fd::OwnedFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::OpenOptionsExt;
 
 use rustix::pty::{grantpt, ptsname, unlockpt};
 use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
+use testimony_box::inside;
 
 /// Environment variables that turn off colours and pagers. A pager would wait for a key.
 pub(in crate::os::process) const VARIABLES: [(&str, &str); 3] =
@@ -25,6 +26,23 @@ pub(in crate::os::process) struct Terminal {
 
 impl Terminal {
     pub(in crate::os::process) fn open() -> io::Result<Self> {
+        if inside::is_inside() {
+            let (reader, writer) = io::pipe()?;
+            inside::present_as_terminal(reader.as_fd())?;
+            return Ok(Terminal {
+                reader: reader.into(),
+                writer: writer.into(),
+            });
+        }
+        Terminal::open_pseudo_terminal().map_err(|error| {
+            io::Error::other(format!(
+                "the run searches this program's output, and would miss the lines in its buffer, \
+                 because no pseudo-terminal can be opened ({error}): mount /dev/pts"
+            ))
+        })
+    }
+
+    fn open_pseudo_terminal() -> io::Result<Self> {
         let reader = open_device("/dev/ptmx".as_ref())?;
         grantpt(&reader)?;
         unlockpt(&reader)?;
