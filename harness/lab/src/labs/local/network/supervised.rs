@@ -93,13 +93,15 @@ impl Supervised {
         inside::count(Count::Uses, self.routes_among_all(counts)).is_ok_and(|uses| uses == 0)
     }
 
-    fn cut_counts(&self, fault: &LinkFault) -> Result<CutCounts, String> {
-        let count = |what, routes| inside::count(what, routes).map_err(error_text);
-        let all = self.routes_among_all(|_| true);
-        Ok(CutCounts {
-            held: count(Count::Holds, self.routes(fault))? as u64,
-            sent: (count(Count::Sent, all.clone())? + count(Count::Uses, all)?) as u64,
-        })
+    fn holds(&self, fault: &LinkFault) -> Result<u64, String> {
+        let holds = inside::count(Count::Holds, self.routes(fault));
+        Ok(holds.map_err(error_text)? as u64)
+    }
+
+    /// The bytes, connections and datagrams that have reached any link, added up.
+    fn uses(&self) -> Result<u64, String> {
+        let count = |what| inside::count(what, self.routes_among_all(|_| true)).map_err(error_text);
+        Ok((count(Count::Sent)? + count(Count::Uses)?) as u64)
     }
 
     fn set(&self, effects: Vec<(Link, Effect)>) -> Result<(), String> {
@@ -172,13 +174,18 @@ impl Injection for Disturbance {
             let fault = &self.fault;
             let needed = UsedLinks::of(fault, &network.services);
             if fault.effect.shape.cut {
-                self.watch.before = Some(network.cut_counts(fault)?);
+                // Each request takes time, and a trigger's cut has to catch the message at once.
+                let held = network.holds(fault)?;
+                network.set(network.faults.add(fault))?;
+                let sent = network.uses()?;
+                self.watch.before = Some(CutCounts { held, sent });
             } else if network.are_unused(|link| needed.contains(link)) {
                 return Err(needed.complaint());
             } else if network.faults.open(fault).is_empty() {
                 return Err(ALL_CUT.to_owned());
+            } else {
+                network.set(network.faults.add(fault))?;
             }
-            network.set(network.faults.add(fault))?;
             self.before = Some(network.counts(fault)?);
             Ok(None)
         })
@@ -190,7 +197,10 @@ impl Injection for Disturbance {
             let network = &self.network;
             let fault = &self.fault;
             if fault.effect.shape.cut {
-                self.watch.end(network.cut_counts(fault)?);
+                self.watch.end(CutCounts {
+                    held: network.holds(fault)?,
+                    sent: network.uses()?,
+                });
             }
             let now = network.counts(fault)?;
             network.set(network.faults.remove(fault))?;
