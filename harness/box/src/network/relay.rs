@@ -290,8 +290,7 @@ impl Network {
                     let written =
                         inbound_end.send_throttled(&outbound_socket, &mut self.links, now);
                     if written == 0 {
-                        // The receiver's buffer is full, so give it time to read.
-                        return now + RETRY_DELAY;
+                        return self.await_room(inbound, now);
                     }
                 }
                 Segment::Shutdown => {
@@ -308,6 +307,22 @@ impl Network {
             }
         }
         NEVER
+    }
+
+    /// Gives a receiver whose buffer is full time to read, and returns when to try again. A reset
+    /// of the sender does not wait for that: it discards the bytes that did not fit.
+    fn await_room(&mut self, inbound: usize, now: u64) -> u64 {
+        let file = self
+            .relay
+            .sockets
+            .get(&inbound)
+            .map(|end| Rc::clone(&end.file));
+        let is_polled = file.is_some_and(|file| self.poll_socket(inbound, &file).is_ok());
+        if is_polled && self.sockets[inbound].is_reset {
+            self.hang_up(inbound, true);
+            return NEVER;
+        }
+        now + RETRY_DELAY
     }
 
     /// The index and the descriptor of the relay's other socket in the connection of `index`.

@@ -1,7 +1,7 @@
-//! What the links of the labs that run programs hold back.
+//! What the links of the labs that run programs hold back, and how they carry TCP.
 
-use crate::example::workplace;
-use crate::program::{Answer, file, has_lab, typed};
+use crate::example::{PYTHON, workplace};
+use crate::program::{Answer, file, has_lab, in_shell, text_of, typed};
 
 /// The first cut parts two nodes that never talk, and the second parts n2 from the primary.
 const SCENARIO: &str = r#"
@@ -77,4 +77,52 @@ fn nodes_that_bypass_the_proxies_do_not_pass() {
     answer
         .exits_with(4)
         .says(&["2 planned, 2 idle", "--lab netns"]);
+}
+
+/// Each node tries its sockets before it serves. The fault gives the netns lab its packet switch.
+const SOCKETS: &str = r#"
+    nodes = 2
+    seed = 1
+    rate = 60
+    warm_up = "200ms"
+    time = "1s"
+    system.start.command = ["sh", "-ec", """
+        /usr/bin/python3 sockets.py {node} {ip} {peer-port} {peers}
+        exec /usr/bin/python3 server.py {node} {ip} {port} {peer-port} {peers} none"""]
+    system.ready.path = "/status"
+    system.http.read = { path = "/{key}", value = "body", ok = 200, absent = 404 }
+    system.http.write = { method = "PUT", path = "/{key}", body = "{value}", ok = 200 }
+
+    [[injections]]
+    kind = "slow-links"
+    at = "0s"
+    duration = "100ms"
+    fault = { do = "slow", nodes = ["n1"], delay = "10ms", jitter = "0s" }"#;
+
+#[test]
+fn every_lab_carries_tcp_as_linux_does() {
+    let Some(folder) = workplace() else { return };
+    let at = folder.path();
+    file(at, "server.py", include_str!("links/server.py"));
+    file(at, "sockets.py", include_str!("links/sockets.py"));
+    file(at, "scenario.toml", SOCKETS);
+
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    drop(listener);
+    let side = |node| format!("{PYTHON} sockets.py {node} 127.0.0.1 {port} n1=127.0.0.1:{port}");
+    let both = format!("{} >/dev/null & {} && wait $!", side("n1"), side("n2"));
+    let on_linux = in_shell(at, &both).exits_with(0).stdout;
+    assert_eq!(on_linux.lines().count(), 7, "{on_linux}");
+
+    for lab in ["process", "netns", "virtual"] {
+        if lab != "process" && !has_lab(lab) {
+            continue;
+        }
+        typed(at, &format!("run --lab {lab}")).exits_with(0);
+        for node in ["n1", "n2"] {
+            let printed = text_of(at, &format!("runs/latest/nodes/{node}/stdout"));
+            assert_eq!(printed, on_linux, "{node} in the {lab} lab");
+        }
+    }
 }

@@ -107,8 +107,8 @@ pub(crate) enum GateAnswer {
     Cut,
     /// The receiver takes no more at the moment.
     Full,
-    /// The receiver is gone.
-    Broken,
+    /// The receiver is gone, and the write had this error.
+    Broken(io::ErrorKind),
 }
 
 /// One direction of a link, shared by all connections whose bytes cross it.
@@ -170,7 +170,7 @@ impl Gate {
                 GateAnswer::Passed(written)
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => GateAnswer::Full,
-            Err(_) => GateAnswer::Broken,
+            Err(error) => GateAnswer::Broken(error.kind()),
         }
     }
 

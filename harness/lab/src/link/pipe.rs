@@ -7,6 +7,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
+use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until};
 
 use super::gate::{Counters, Direction, Gate, GateAnswer, Offer};
@@ -19,18 +20,52 @@ const READ_BYTES: usize = 16 * 1024;
 /// Why a direction of a connection carries no more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum PipeOutcome {
-    /// The end of the sender's stream has crossed.
+    /// The sender's shutdown or close has crossed. The other direction may go on.
     StreamEnded,
-    /// The receiver takes no more.
+    /// The sender's reset has crossed, which ends both directions.
+    Reset,
+    /// The receiver takes no more. Its reset has yet to cross the other way.
     ReceiverFailed,
+}
+
+/// The proxy's socket that faces one node of a connection.
+pub(crate) struct PipeEnd<'a> {
+    stream: &'a TcpStream,
+    /// The error of a write to the socket. The kernel reports a reset to one call only, so the
+    /// direction that reads the socket would take it for an orderly end.
+    write_error: watch::Sender<Option<io::ErrorKind>>,
+}
+
+impl<'a> PipeEnd<'a> {
+    pub(crate) fn new(stream: &'a TcpStream) -> Self {
+        let write_error = watch::Sender::new(None);
+        PipeEnd {
+            stream,
+            write_error,
+        }
+    }
+
+    /// Waits until the node has reset the connection. Bytes from before may still be unread.
+    async fn reset(&self) {
+        let mut write_error = self.write_error.subscribe();
+        tokio::select! {
+            _ = self.stream.ready(Interest::ERROR) => {}
+            _ = write_error.wait_for(Option::is_some) => {}
+        }
+    }
+
+    /// Whether a write has met a reset that came without a shutdown. After one, it gets `EPIPE`.
+    fn was_reset_midstream(&self) -> bool {
+        *self.write_error.borrow() == Some(io::ErrorKind::ConnectionReset)
+    }
 }
 
 /// Forwards one direction of a TCP connection, until the sender's stream has ended or the receiver
 /// has failed. Bytes wait in a queue until the link's gate, which applies cuts, delays and
 /// throttles, lets them pass.
 pub(crate) async fn carry(
-    sender: &TcpStream,
-    receiver: &TcpStream,
+    sender: &PipeEnd<'_>,
+    receiver: &PipeEnd<'_>,
     direction: Direction<'_>,
     mut rng: ChaCha8Rng,
 ) -> PipeOutcome {
@@ -38,6 +73,7 @@ pub(crate) async fn carry(
     let mut fault_changes = gate.changes();
     let mut queue = Queue::default();
     let mut buffer = vec![0; READ_BYTES];
+    let mut is_sender_reset = false;
 
     loop {
         // Mark changes as seen before asking the gate, so that any later change of the link's
@@ -46,27 +82,59 @@ pub(crate) async fn carry(
 
         // Write until the queue is empty (`None`) or the gate names an obstacle: a delay, a cut,
         // or a receiver that is full or gone.
-        let obstacle = queue.write_due_bytes(gate, counters, receiver);
-        if matches!(obstacle, Some(GateAnswer::Broken)) {
-            return PipeOutcome::ReceiverFailed;
-        }
-        if queue.finished() {
-            return PipeOutcome::StreamEnded;
+        let obstacle = queue.write_due_bytes(gate, counters, receiver.stream);
+        match (&obstacle, queue.ending) {
+            (Some(GateAnswer::Broken(error)), _) => {
+                receiver.write_error.send_replace(Some(*error));
+                return PipeOutcome::ReceiverFailed;
+            }
+            // A reset does not wait for a full window: it discards the bytes that did not fit.
+            (Some(GateAnswer::Full), _) if is_sender_reset => return PipeOutcome::Reset,
+            (None, Some(PipeOutcome::StreamEnded)) => {
+                // This fails if the receiver is gone, which the other direction notices.
+                let _ = rustix::net::shutdown(receiver.stream, rustix::net::Shutdown::Write);
+                return PipeOutcome::StreamEnded;
+            }
+            (None, Some(ending)) => return ending,
+            _ => {}
         }
 
         // Sleep until the sender has more, the obstacle is gone, or the link's faults change.
         tokio::select! {
-            readable = sender.readable(), if queue.has_room() => {
+            readable = sender.stream.readable(), if queue.has_room() => {
                 if readable.is_ok() {
                     queue.read_from(sender, &mut buffer, counters, &mut rng);
                 } else {
-                    // An error ends the stream. That end is delayed like data, with a jitter.
-                    let jitter_share = rng.random();
-                    queue.close(jitter_share);
+                    queue.end(PipeOutcome::Reset, rng.random());
                 }
+                is_sender_reset |= queue.ending == Some(PipeOutcome::Reset);
             }
-            () = wait_until_unblocked(obstacle, receiver) => {}
+            () = sender.reset(), if !is_sender_reset && !queue.has_room() => is_sender_reset = true,
+            () = wait_until_unblocked(obstacle, receiver.stream) => {}
             // This cannot fail, because the gate outlives its connections.
+            _ = fault_changes.changed() => {}
+        }
+    }
+}
+
+/// Waits until a reset has crossed from a sender whose stream has ended. A node that has closed its
+/// socket answers further bytes with one.
+pub(crate) async fn carry_late_reset(sender: &PipeEnd<'_>, direction: Direction<'_>) {
+    sender.reset().await;
+    let offer = Offer {
+        bytes: &[],
+        arrived: Instant::now(),
+        jitter_share: 0.0,
+        counters: direction.counters,
+    };
+    let mut fault_changes = direction.gate.changes();
+    loop {
+        let obstacle = match direction.gate.pass_end(&offer, Instant::now()) {
+            GateAnswer::Passed(_) => return,
+            obstacle => obstacle,
+        };
+        tokio::select! {
+            () = wait_until_unblocked(Some(obstacle), sender.stream) => {}
             _ = fault_changes.changed() => {}
         }
     }
@@ -77,7 +145,7 @@ async fn wait_until_unblocked(answer: Option<GateAnswer>, receiver: &TcpStream) 
     match answer {
         Some(GateAnswer::Until(time)) => sleep_until(time).await,
         Some(GateAnswer::Full) => drop(receiver.writable().await),
-        Some(GateAnswer::Passed(_) | GateAnswer::Broken) => {}
+        Some(GateAnswer::Passed(_) | GateAnswer::Broken(_)) => {}
         Some(GateAnswer::Cut) | None => std::future::pending().await,
     }
 }
@@ -102,7 +170,8 @@ fn read_once(sender: &TcpStream, buffer: &mut [u8]) -> io::Result<usize> {
 struct Queue {
     pieces: VecDeque<Piece>,
     bytes: usize,
-    closed: bool,
+    /// How the sender's stream has ended, once the last piece says so.
+    ending: Option<PipeOutcome>,
 }
 
 struct Piece {
@@ -115,35 +184,32 @@ struct Piece {
 
 impl Queue {
     fn has_room(&self) -> bool {
-        !self.closed && self.bytes < QUEUE_BYTES
-    }
-
-    /// Everything has crossed, the end of the stream included.
-    fn finished(&self) -> bool {
-        self.closed && self.pieces.is_empty()
+        self.ending.is_none() && self.bytes < QUEUE_BYTES
     }
 
     fn read_from(
         &mut self,
-        sender: &TcpStream,
+        sender: &PipeEnd<'_>,
         buffer: &mut [u8],
         counters: &Counters,
         rng: &mut ChaCha8Rng,
     ) {
-        match read_once(sender, buffer) {
-            Ok(0) => self.close(rng.random()),
+        match read_once(sender.stream, buffer) {
+            Ok(0) if sender.was_reset_midstream() => self.end(PipeOutcome::Reset, rng.random()),
+            Ok(0) => self.end(PipeOutcome::StreamEnded, rng.random()),
             Ok(read) => {
                 counters.arrived(&buffer[..read]);
                 self.bytes += read;
                 self.push(buffer[..read].to_vec(), rng.random());
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            Err(_) => self.close(rng.random()),
+            Err(_) => self.end(PipeOutcome::Reset, rng.random()),
         }
     }
 
-    fn close(&mut self, jitter_share: f64) {
-        self.closed = true;
+    /// Queues the end of the stream, which is delayed like data.
+    fn end(&mut self, ending: PipeOutcome, jitter_share: f64) {
+        self.ending = Some(ending);
         self.push(Vec::new(), jitter_share);
     }
 

@@ -23,7 +23,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use super::gate::{Counters, Direction, Gate};
-use super::pipe::{self, PipeOutcome};
+use super::pipe::{self, PipeEnd, PipeOutcome};
 use crate::os::open_files;
 
 /// How long a destination may take to accept; on loopback it answers at once or never.
@@ -172,7 +172,8 @@ impl Proxy {
             counters: &Counters::default(),
         };
         let rng = ChaCha8Rng::seed_from_u64(self.seed);
-        pipe::carry(&inbound, &inbound, forward, rng).await;
+        let end = PipeEnd::new(&inbound);
+        pipe::carry(&end, &end, forward, rng).await;
     }
 }
 
@@ -239,7 +240,7 @@ async fn connect_unless_cut(
     outbound
 }
 
-/// Carries bytes in both directions, until the end of one stream has crossed or both are broken.
+/// Carries bytes in both directions, until both streams have ended or a reset has crossed.
 async fn both_ways(
     inbound: &TcpStream,
     outbound: &TcpStream,
@@ -247,23 +248,41 @@ async fn both_ways(
     backward: Direction<'_>,
     rng: ChaCha8Rng,
 ) {
-    let mut there = std::pin::pin!(pipe::carry(inbound, outbound, forward, rng.clone()));
-    let mut back = std::pin::pin!(pipe::carry(outbound, inbound, backward, rng));
-    let mut there_broken = false;
-    let mut back_broken = false;
-    // Go on after one direction breaks. Its receiver has closed, and that end of stream still has
-    // to cross the other way, which a cut may delay.
-    while !(there_broken && back_broken) {
-        tokio::select! {
-            end = &mut there, if !there_broken => match end {
-                PipeOutcome::StreamEnded => return,
-                PipeOutcome::ReceiverFailed => there_broken = true,
-            },
-            end = &mut back, if !back_broken => match end {
-                PipeOutcome::StreamEnded => return,
-                PipeOutcome::ReceiverFailed => back_broken = true,
-            },
+    let client = PipeEnd::new(inbound);
+    let server = PipeEnd::new(outbound);
+    let first_outcome = OnceLock::new();
+    let outcome = tokio::select! {
+        outcome = one_way(&client, &server, forward, rng.clone(), &first_outcome) => outcome,
+        outcome = one_way(&server, &client, backward, rng, &first_outcome) => outcome,
+    };
+    if outcome == PipeOutcome::Reset {
+        abort(inbound);
+        abort(outbound);
+    }
+}
+
+/// Carries one direction, and returns only if that ends the whole connection. `first_outcome` is
+/// that of the direction which has ended first.
+async fn one_way(
+    sender: &PipeEnd<'_>,
+    receiver: &PipeEnd<'_>,
+    direction: Direction<'_>,
+    rng: ChaCha8Rng,
+    first_outcome: &OnceLock<PipeOutcome>,
+) -> PipeOutcome {
+    let outcome = pipe::carry(sender, receiver, direction, rng).await;
+    let have_both_ended_alike = first_outcome.get() == Some(&outcome);
+    first_outcome.get_or_init(|| outcome);
+    match outcome {
+        PipeOutcome::Reset => outcome,
+        _ if have_both_ended_alike => outcome,
+        // The sender may only have shut its half down, and wait for a reply.
+        PipeOutcome::StreamEnded => {
+            pipe::carry_late_reset(sender, direction).await;
+            PipeOutcome::Reset
         }
+        // The receiver's reset has to cross the other way, which a cut may delay.
+        PipeOutcome::ReceiverFailed => std::future::pending().await,
     }
 }
 
