@@ -6,6 +6,7 @@ mod ending;
 mod members;
 mod panics;
 pub(super) mod service;
+pub(super) mod sieve;
 mod waits;
 
 use std::collections::{BTreeMap, BTreeSet};

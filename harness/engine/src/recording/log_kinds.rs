@@ -72,7 +72,7 @@ impl LogKinds {
 
     /// A regular expression that matches every line of a kind.
     pub fn pattern_of(kind: &str) -> String {
-        Vec::from_iter(kind.split(GAP).map(regex_lite::escape)).join(".*")
+        Vec::from_iter(kind.split(GAP).map(regex::escape)).join(".*")
     }
 }
 
@@ -129,7 +129,7 @@ mod tests {
             let length = chance.index(200);
             let line = String::from_iter((0..length).map(|_| chance.one_of(&letters)));
             let pattern = LogKinds::pattern_of(&LogKinds::kind_of(&line));
-            let pattern = regex_lite::Regex::new(&pattern).unwrap();
+            let pattern = regex::Regex::new(&pattern).unwrap();
             assert!(pattern.is_match(&line), "{line:?}");
         }
     }

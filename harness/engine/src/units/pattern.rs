@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::LazyLock;
 
-use regex_lite::Regex;
+use regex::Regex;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
@@ -55,7 +55,13 @@ impl<'de> Deserialize<'de> for LinePattern {
         let problem = match Regex::new(&String::deserialize(from)?) {
             Ok(regex) if !regex.is_match("") => return Ok(LinePattern(regex)),
             Ok(_) => "this pattern matches even an empty line: make it narrower".to_owned(),
-            Err(error) => format!("this is not a regular expression: {error}"),
+            Err(error) => {
+                // The lines before the last one draw the pattern, which is quoted already.
+                let text = error.to_string();
+                let reason = text.lines().last().unwrap_or_default();
+                let reason = reason.trim_start_matches("error: ");
+                format!("this is not a regular expression: {reason}")
+            }
         };
         Err(D::Error::custom(problem))
     }

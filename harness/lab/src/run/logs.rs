@@ -1,11 +1,17 @@
 //! Follows the nodes' output files, line by line.
 
+pub(super) mod sifting;
+
 use std::fs::File;
 use std::io::{Seek, SeekFrom};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use testimony_box::inside;
 use testimony_engine::finding::Stream;
 use testimony_engine::trigger::{EventPattern, NodeEvent};
 use testimony_engine::{NodeName, OutputSizes, RunSpec};
@@ -13,23 +19,17 @@ use testimony_engine::{NodeName, OutputSizes, RunSpec};
 use crate::lab::events::EventSink;
 use crate::os::process::{catch_up, secrets_of};
 use crate::recording::folder::Folder;
+use sifting::{Sieve, Sifted, UNSIFTED_BYTES, sift};
 
-/// The most that is read of a file at a time. Of a node that writes faster, lines are skipped.
-const CHUNK_MAX: u64 = 256 * 1024;
-/// The most bytes of a log that are read at a time if the run searches it. A skipped line could
-/// then hide a finding.
-pub(super) const SEARCHED_CHUNK_MAX: u64 = 16 << 20;
 /// How often the logs are read for triggers. A fault that a log line triggers may come this much
 /// later.
 const TRIGGER_INTERVAL: Duration = Duration::from_millis(10);
-
 /// A buffer for a file or a pipe is written in multiples of this size, wherever its lines end.
 const BUFFER_BLOCK: u64 = 4096;
 
 /// Both output files of every node.
 pub(super) struct LogFollower {
     files: Vec<LogFile>,
-    pub(super) chunk_max: u64,
 }
 
 struct LogFile {
@@ -38,7 +38,10 @@ struct LogFile {
     file: OutputFile,
     /// The offset up to which the log has been read.
     read: u64,
-    has_skipped: bool,
+    /// The thread that sifts a flood, so that the clients go on meanwhile.
+    sifter: Option<JoinHandle<Sifted>>,
+    /// The log's length when the run was over. Its node may write faster than the log is read.
+    final_length: Option<u64>,
 }
 
 impl LogFollower {
@@ -54,19 +57,20 @@ impl LogFollower {
                         stream,
                         file: OutputFile::at(folder.node(node).join(name)),
                         read: 0,
-                        has_skipped: false,
+                        sifter: None,
+                        final_length: None,
                     }),
             );
         }
-        LogFollower {
-            files,
-            chunk_max: CHUNK_MAX,
-        }
+        LogFollower { files }
     }
 
-    /// A node that has logged so fast that some of its lines were skipped, if there is one.
-    pub(super) fn flooding(&self) -> Option<&NodeName> {
-        Some(&self.files.iter().find(|file| file.has_skipped)?.node)
+    /// Ignores what the nodes log from now on. The next `read` waits for all the rest.
+    pub(super) fn stop_following(&mut self) {
+        for log in &mut self.files {
+            catch_up(&log.file.path);
+            log.final_length = Some(log.file.look().map_or(0, |(_, length)| length));
+        }
     }
 
     /// Whether the node may keep lines in a buffer: it has written nothing at all, or its standard
@@ -93,8 +97,20 @@ impl LogFollower {
     /// Reports each line to the triggers of `plan`, until the future is dropped.
     pub(super) async fn report_to(mut self, sink: EventSink, plan: RunSpec) {
         let secrets = secrets_of(&plan).unwrap_or_default();
+        let mut texts = Vec::new();
+        for trigger in &plan.keys().triggers {
+            if let EventPattern::Log(text) = &trigger.on {
+                texts.push(text.clone());
+            }
+        }
+        let sieve_secrets = secrets.clone();
+        let sieve: Sieve = Arc::new(move |line| {
+            let original = sieve_secrets.restore(line);
+            texts.iter().position(|text| original.contains(text))
+        });
+
         loop {
-            self.read(None, |node, _, line| {
+            self.read(None, &sieve, |node, _, line| {
                 // Triggers record lines, so of the original they get only the texts they await.
                 let original = secrets.restore(line);
                 let mut reported = line.to_owned();
@@ -113,17 +129,16 @@ impl LogFollower {
     }
 
     /// Hands on the complete lines since the last call, and also the incomplete line of a node that
-    /// has `ended`.
+    /// has `ended`. Of a flood it hands on the end and what the `sieve` wants, at a later call.
     pub(super) fn read(
         &mut self,
         ended: Option<&NodeName>,
+        sieve: &Sieve,
         mut take: impl FnMut(&NodeName, Stream, &str),
     ) {
         for file in &mut self.files {
-            let bytes = file
-                .read(ended == Some(&file.node), self.chunk_max)
-                .unwrap_or_default();
-            for line in String::from_utf8_lossy(&bytes).lines() {
+            let text = file.read(ended == Some(&file.node), sieve);
+            for line in text.lines() {
                 take(&file.node, file.stream, line);
             }
         }
@@ -131,23 +146,49 @@ impl LogFollower {
 }
 
 impl LogFile {
-    fn read(&mut self, has_ended: bool, chunk_max: u64) -> Option<Vec<u8>> {
-        catch_up(&self.file.path);
-        let (file, length) = self.file.look()?;
-        if length <= self.read {
-            return None;
+    fn read(&mut self, has_ended: bool, sieve: &Sieve) -> String {
+        // In the box a search takes no time, so nothing is gained by putting it off.
+        let must_wait = has_ended || self.final_length.is_some() || inside::is_inside();
+        // A flood keeps its copying thread busy, and catching up would only wait for that.
+        if must_wait || self.sifter.is_none() {
+            catch_up(&self.file.path);
         }
-        self.has_skipped |= length - self.read > chunk_max;
-        self.read = self.read.max(length.saturating_sub(chunk_max));
-        let mut bytes = vec![0; usize::try_from(length - self.read).ok()?];
-        file.read_exact_at(&mut bytes, self.read).ok()?;
-        if !has_ended {
-            let last = bytes.iter().rposition(|byte| *byte == b'\n');
-            bytes.truncate(last.map_or(0, |at| at + 1));
+
+        let mut text = String::new();
+        let sifter = self.sifter.take_if(|it| must_wait || it.is_finished());
+        if let Some(Ok(sifted)) = sifter.map(JoinHandle::join) {
+            self.read = sifted.end;
+            text = sifted.text;
         }
-        self.read += bytes.len() as u64;
-        Some(bytes)
+        if self.sifter.is_some() {
+            return text;
+        }
+        let Some((file, length)) = self.file.look() else {
+            return text;
+        };
+
+        let stretch = self.read..self.final_length.unwrap_or(length);
+        let is_flood = stretch.end.saturating_sub(stretch.start) > UNSIFTED_BYTES;
+        if is_flood && !must_wait {
+            self.sifter = start_sifter(file, stretch.clone(), sieve);
+        }
+        if self.sifter.is_none() {
+            let sifted = sift(file, stretch, has_ended, sieve);
+            self.read = sifted.end;
+            text.push_str(&sifted.text);
+        }
+        text
     }
+}
+
+/// `None` if the machine has no thread or descriptor to spare.
+fn start_sifter(file: &File, stretch: Range<u64>, sieve: &Sieve) -> Option<JoinHandle<Sifted>> {
+    let file = file.try_clone().ok()?;
+    let sieve = Arc::clone(sieve);
+    let builder = thread::Builder::new().name("sifter".to_owned());
+    builder
+        .spawn(move || sift(&file, stretch, false, &sieve))
+        .ok()
 }
 
 /// One of a node's output files. It stays open once it exists, because a seek then gives its
@@ -176,6 +217,35 @@ impl OutputFile {
 mod tests {
     use super::*;
 
+    fn sieve() -> Sieve {
+        Arc::new(|line| ["BUG", "noise"].iter().position(|text| line.contains(text)))
+    }
+
+    #[test]
+    fn a_flood_loses_no_wanted_line_and_keeps_its_end() {
+        let root = tempfile::tempdir().unwrap();
+        let nodes = [NodeName::numbered(1)];
+        let folder = Folder::create(root.path(), &nodes).unwrap();
+        let mut follower = LogFollower::new(&folder, &nodes);
+        let flood = format!("{}\n", "noise ".repeat(50)).repeat(20_000);
+        let mut log = format!("BUG 1\n{flood}BUG 2\nits cause\n{flood}");
+        let mut lines = Vec::new();
+        let path = folder.node(&nodes[0]).join("stdout");
+
+        std::fs::write(&path, &log).unwrap();
+        follower.read(None, &sieve(), |_, _, line| lines.push(line.to_owned()));
+        assert!(lines.is_empty(), "the caller does not wait for a flood");
+
+        log.push_str(&format!("BUG 3\n{flood}the end\n"));
+        std::fs::write(&path, &log).unwrap();
+        follower.stop_following();
+        std::fs::write(&path, log + "BUG 4\n").unwrap();
+        follower.read(None, &sieve(), |_, _, line| lines.push(line.to_owned()));
+        assert!(lines.len() < 5_000, "{}", lines.len());
+        lines.retain(|line| !line.starts_with("noise"));
+        assert_eq!(lines, ["BUG 1", "BUG 2", "its cause", "BUG 3", "the end"]);
+    }
+
     #[test]
     fn a_line_comes_once_and_whole_unless_its_node_has_ended() {
         let root = tempfile::tempdir().unwrap();
@@ -190,7 +260,7 @@ mod tests {
             ("a\nbc\nd", Some(&node)),
         ] {
             std::fs::write(folder.node(&node).join("stderr"), text).unwrap();
-            follower.read(ended, |_, _, line| lines.push(line.to_owned()));
+            follower.read(ended, &sieve(), |_, _, line| lines.push(line.to_owned()));
         }
         assert_eq!(lines, ["a", "bc", "d"]);
     }

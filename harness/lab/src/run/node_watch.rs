@@ -15,7 +15,8 @@ use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{Conductor, Nanos, NodeName, NodeSource, Phase, RunSpec};
 use tokio::task::JoinSet;
 
-use super::logs::{LogFollower, SEARCHED_CHUNK_MAX};
+use super::logs::LogFollower;
+use super::logs::sifting::Sieve;
 use super::observer::StatusAnswer;
 use super::own_test::assertions::AssertionWatch;
 use super::replicas::{ReplicaReader, StatePart};
@@ -34,6 +35,8 @@ use services::ServiceWatch;
 pub(super) struct NodeWatch {
     lab: Arc<dyn Lab>,
     logs: LogFollower,
+    /// What the monitor looks for in a flood of output. It is made at the first read.
+    sieve: Option<Sieve>,
     secrets: Secrets,
     pub(super) assertions: AssertionWatch,
     /// The nodes that have to agree on fields of their status.
@@ -79,7 +82,8 @@ impl NodeWatch {
             is_virtual,
 
             // What to watch.
-            logs: follow_logs(plan, folder, nodes),
+            logs: LogFollower::new(folder, nodes),
+            sieve: None,
             secrets: secrets_of(plan).unwrap_or_default(),
             nodes_that_must_agree: nodes_that_must_agree(plan, nodes),
             nodes_with_log_patterns: nodes_with_log_patterns(plan, nodes),
@@ -294,6 +298,7 @@ impl NodeWatch {
 
     /// Writes the last findings. What nodes log while the lab stops them does not count.
     pub(super) fn finish(&mut self, now: Nanos, conductor: &mut Conductor) -> Result<(), LabError> {
+        self.logs.stop_following();
         self.read_logs(now, conductor, None);
         self.collect_sightings(now, conductor);
         for node in std::mem::take(&mut self.nodes_with_log_patterns) {
@@ -338,18 +343,14 @@ impl NodeWatch {
         // Read the assertions first: a failed one says more than the log line or the exit that
         // follows it.
         self.assertions.read(now, monitor);
-        self.logs.read(ended, |node, stream, line| {
+        let sieve = self.sieve.get_or_insert_with(|| {
+            let wanted = monitor.line_sieve();
+            let secrets = self.secrets.clone();
+            Arc::new(move |line| wanted.reason_to_keep(&secrets.restore(line)))
+        });
+        self.logs.read(ended, sieve, |node, stream, line| {
             monitor.logged_redacted(now, node, stream, line, &self.secrets.restore(line));
         });
-        if let Some(node) = self.logs.flooding()
-            && !monitor.rules().log.is_empty()
-        {
-            let text = format!(
-                "{node} logged over {} MiB at once, so `findings.log` has missed lines: let it log less.",
-                SEARCHED_CHUNK_MAX >> 20
-            );
-            monitor.report(Finding::untested(FindingKind::Log, now, text));
-        }
     }
 
     /// Tells the monitor, once in a [`WINDOW`], which of the nodes that the run waits for have no
@@ -416,15 +417,6 @@ impl NodeWatch {
 /// Whether the plan runs in virtual time, as it does in every lab whose runs are repeatable.
 fn runs_in_virtual_time(plan: &RunSpec) -> bool {
     plan.lab_kind().row().repeatable
-}
-
-/// Prepares to read the nodes' logs, in chunks of the size that suits the plan.
-fn follow_logs(plan: &RunSpec, folder: &Folder, nodes: &[NodeName]) -> LogFollower {
-    let mut logs = LogFollower::new(folder, nodes);
-    if plan.searches_node_output() {
-        logs.chunk_max = SEARCHED_CHUNK_MAX;
-    }
-    logs
 }
 
 /// The nodes that serve clients, if the plan names status fields on which they have to agree.

@@ -74,6 +74,10 @@ pub(super) enum ColourFilter {
 impl ColourFilter {
     /// Appends the text in the next piece of the stream to `text`.
     pub(super) fn pass(&mut self, piece: &[u8], text: &mut Vec<u8>) {
+        // Most pieces have no sequence, and a program waits for its terminal to be read.
+        if matches!(self, ColourFilter::InText) && !piece.contains(&ESCAPE) {
+            return text.extend_from_slice(piece);
+        }
         for &byte in piece {
             *self = match (*self, byte) {
                 (_, ESCAPE) => ColourFilter::AfterEscape,
