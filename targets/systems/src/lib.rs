@@ -19,6 +19,8 @@ mod third_party;
 pub use error::TargetError;
 pub use isolation::settle_isolation;
 pub use options::TargetOptions;
+#[doc(hidden)]
+pub use registry::fitting_choices;
 pub use registry::{
     hunt_promises, quick_failover, server_program, setting_choices, target, target_of, targets,
     unknown,

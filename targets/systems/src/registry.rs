@@ -23,6 +23,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: openraft::info,
         choices: &[],
+        may_draw: None,
         quick_failover: &[],
         add_promises: |_| {},
         server: None,
@@ -31,6 +32,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: etcd::info,
         choices: etcd::CHOICES,
+        may_draw: Some(etcd::may_draw),
         quick_failover: etcd::QUICK_FAILOVER,
         add_promises: etcd::add_promises,
         server: Some((etcd::find, installed::version)),
@@ -39,6 +41,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: nats::info,
         choices: nats::CHOICES,
+        may_draw: None,
         quick_failover: &[],
         add_promises: |_| {},
         server: Some((nats::find, installed::version)),
@@ -50,6 +53,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: redis::info,
         choices: redis::CHOICES,
+        may_draw: None,
         quick_failover: &[],
         add_promises: |_| {},
         server: Some((redis::find, installed::version)),
@@ -62,6 +66,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: zookeeper::info,
         choices: zookeeper::CHOICES,
+        may_draw: None,
         quick_failover: zookeeper::QUICK_FAILOVER,
         add_promises: zookeeper::add_promises,
         server: Some((zookeeper::find, zookeeper::version)),
@@ -73,6 +78,7 @@ const SYSTEMS: &[System] = &[
     System {
         info: postgres::info,
         choices: postgres::CHOICES,
+        may_draw: None,
         quick_failover: &[],
         add_promises: |_| {},
         server: Some((postgres::find, installed::version)),
@@ -87,6 +93,9 @@ struct System {
     /// Describes the system, whether or not it is installed.
     info: fn() -> TargetInfo,
     choices: HuntChoices,
+    /// Whether a hunt may draw a setting, if that depends on the scenario's settings or on the
+    /// server's version.
+    may_draw: Option<MayDraw>,
     /// The names and values of the settings under which the system elects soonest.
     quick_failover: &'static [(&'static str, &'static str)],
     /// Adds what else a hunt may assume about the system.
@@ -99,6 +108,7 @@ struct System {
 }
 
 type Find = fn(Option<&Path>) -> Result<PathBuf, TargetError>;
+type MayDraw = fn(&str, &BTreeMap<String, String>, &[u32]) -> bool;
 type Version = fn(&Path) -> Option<String>;
 type Built = Result<Arc<dyn Target>, TargetError>;
 
@@ -122,6 +132,27 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
             Some(((*name).to_owned(), values.try_into().ok()?))
         });
     declared.chain(bundled::setting_choices(info)).collect()
+}
+
+/// The [`setting_choices`] that do something on the `chosen` or the installed server, and collide
+/// with none of a scenario's `settings`.
+#[doc(hidden)]
+pub fn fitting_choices(
+    info: &TargetInfo,
+    settings: &BTreeMap<String, String>,
+    chosen: Option<&Path>,
+) -> Choices {
+    let mut choices = setting_choices(info);
+    let system = SYSTEMS
+        .iter()
+        .find(|system| (system.info)().name == info.name);
+    if let Some(may_draw) = system.and_then(|system| system.may_draw) {
+        // A missing server is reported when a run needs it.
+        let server = server_program(&info.name, chosen).ok().flatten();
+        let version = server.and_then(|server| server.version).unwrap_or_default();
+        choices.retain(|name, _| may_draw(name, settings, &installed::numbers(&version)));
+    }
+    choices
 }
 
 /// The settings under which a target replaces its leader soonest. They are empty if a hunt keeps

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use testimony_engine::{Draft, LabKind, NodeSource, RunSpec, TargetInfo};
 use testimony_sim::Simulator;
-use testimony_systems::{hunt_promises, setting_choices, targets};
+use testimony_systems::{fitting_choices, hunt_promises, targets};
 
 use crate::campaign::subject::Variety;
 use crate::commands::args::HuntArguments;
@@ -143,7 +143,11 @@ impl<'a> LabChoice<'a> {
             machine::fit(&mut draft, &info, Draws::OfHunt)?;
         }
 
-        let choices = setting_choices(&info);
+        let program = draft
+            .clone()
+            .change_keys(|keys| keys.server.program.clone())?;
+        let chosen = program.as_deref().map(std::path::Path::new);
+        let choices = fitting_choices(&info, &draft.settings, chosen);
         let promises = hunt_promises(&info);
         let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
         setup.set_promises(promises);
