@@ -84,6 +84,14 @@ impl Workload {
         self
     }
 
+    /// The same workload, in which no compare-and-set expects an absent key if that `is_needed`.
+    pub(crate) fn expecting_values(mut self, is_needed: bool) -> Self {
+        if is_needed {
+            self.0.always_expect_values();
+        }
+        self
+    }
+
     /// The next watch or poll of a process that makes no other calls.
     pub(crate) fn next_of_subscriber(&mut self, process: ProcessId, now: Nanos) -> Call {
         self.0.next_of_subscriber(process, now)

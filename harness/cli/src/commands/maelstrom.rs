@@ -104,7 +104,9 @@ fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
         nodes: Some(nodes),
         clients: Some(client_count(arguments, nodes)),
         rate: Some(rate(arguments)),
-        warm_up: Some(Duration::ZERO),
+        // Maelstrom has no warm-up. The shortest one waits for a first completed call, and ends the
+        // run early if none comes.
+        warm_up: Some(Duration::from_millis(1)),
         time: Some(arguments.time_limit),
         call_timeout: Some(call_timeout(arguments)),
         settings: settings(arguments),

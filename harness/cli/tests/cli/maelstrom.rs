@@ -239,3 +239,27 @@ mod slow {
         run(folder.path(), &options, &["./forward.py"]).exits_with(1);
     }
 }
+
+#[test]
+fn a_program_that_answers_only_init_is_told_so_and_gets_no_call_that_the_protocol_lacks() {
+    let Some(folder) = example("maelstrom") else {
+        return;
+    };
+    let folder = folder.path();
+    let deaf = r#"import json, sys
+for line in sys.stdin:
+    message = json.loads(line)
+    if message["body"]["type"] == "init":
+        body = {"type": "init_ok", "in_reply_to": message["body"]["msg_id"]}
+        reply = {"src": message["dest"], "dest": message["src"], "body": body}
+        print(json.dumps(reply), flush=True)"#;
+    fs::write(folder.join("deaf.py"), deaf).unwrap();
+    let test = "maelstrom test -w lin-kv --node-count 2 --time-limit 600 --concurrency 10 \
+                --rate 50 --bin /usr/bin/env python3 deaf.py";
+    testimony(folder, &Vec::from_iter(test.split(' ')))
+        .exits_with(4)
+        .says(&["without faults, so the run stopped"])
+        .complains(&["have answered `init`, but no request"]);
+    let history = fs::read_to_string(folder.join("runs/latest/history.jsonl")).unwrap();
+    assert!(history.contains(r#""f":"cas""#) && !history.contains("no such operation"));
+}

@@ -29,6 +29,9 @@ pub(super) trait Generator:
     /// From now on a subscriber may begin at a revision that does not exist yet.
     fn allow_future_watches(&mut self) {}
 
+    /// From now on no compare-and-set expects an absent key.
+    fn always_expect_values(&mut self) {}
+
     /// Accounts for a call that the plan lists, so that later generated calls are consistent with
     /// it. Returns `false` if `process` may not make the call now.
     fn adopt(&mut self, _process: ProcessId, _call: &Call) -> bool {

@@ -84,7 +84,9 @@ impl RunSpec {
             Some(operations) => Workload::declared(self.seed, &self.workload, operations),
             None => Workload::new(self.seed, &self.workload)
                 .limited(self.keys.max_txn_length)
-                .watching_ahead(self.keys.future_watches == Some(true)),
+                .watching_ahead(self.keys.future_watches == Some(true))
+                // Maelstrom's `cas` fails on a key that does not exist, whatever it expects.
+                .expecting_values(self.lab_kind().row().nodes == NodeSource::Stdio),
         }
     }
 

@@ -45,6 +45,8 @@ pub(in crate::workload) struct Objects {
     open: BTreeMap<ProcessId, OpenOperation>,
     /// Whether every compare-and-set expects an absent key.
     proposes: bool,
+    /// Whether none does, because the system's protocol cannot say that.
+    expects_values: bool,
     keys_made: u32,
     values_made: i64,
     /// Where in `keys` the last call went.
@@ -99,6 +101,10 @@ impl Generator for Objects {
             }
         }
         self.next(process, now)
+    }
+
+    fn always_expect_values(&mut self) {
+        self.expects_values = true;
     }
 
     /// Accepts a listed call: keeps later unique values above its numbers, and adds its key to the
@@ -158,6 +164,7 @@ impl Objects {
             touched: Vec::new(),
             open: BTreeMap::new(),
             proposes: false,
+            expects_values: false,
             keys_made: 0,
             values_made: 0,
             last: None,
@@ -273,7 +280,11 @@ impl Objects {
             Function::Write | Function::Enqueue => Some(self.fresh_value()),
             Function::Cas if self.proposes => Some(Value::list([Value::Null, self.fresh_value()])),
             Function::Cas => {
-                let expected = self.keys[slot].expectation(&mut self.chance);
+                let mut expected = self.keys[slot].expectation(&mut self.chance);
+                if expected == Value::Null && self.expects_values {
+                    // No call writes this value, so the system has to refuse the swap.
+                    expected = self.fresh_value();
+                }
                 Some(Value::list([expected, self.fresh_value()]))
             }
             _ if self.keys[slot].kind == KeyKind::Set => self.element(slot, f),

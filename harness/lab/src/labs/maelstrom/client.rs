@@ -6,6 +6,7 @@
 //! for a read, which has failed since it changes nothing.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use serde_json::{Map, Value as Json, json};
 use testimony_engine::json::{from_value, to_value};
@@ -86,6 +87,7 @@ impl MaelstromClient {
         loop {
             let message = self.inbox.recv().await?;
             if message.in_reply_to() == Some(self.number) {
+                self.network.has_reply.store(true, Ordering::Relaxed);
                 return Some(message);
             }
         }

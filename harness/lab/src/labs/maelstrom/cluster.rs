@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -142,6 +143,14 @@ impl Lab for MaelstromLab {
                     .map_err(|error| error.to_string())
             }
         })
+    }
+
+    fn clue(&self) -> Option<&'static str> {
+        let is_serving = self.nodes.values().all(MaelstromNode::serves);
+        (is_serving && !self.network.has_reply.load(Ordering::Relaxed)).then_some(
+            "the nodes have answered `init`, but no request in time: send each reply to the \
+             request's `src`, with its `msg_id` in `in_reply_to`, and flush stdout",
+        )
     }
 
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {

@@ -6,6 +6,7 @@
 //! clients and nodes takes no time, as in `latency-for` in `src/maelstrom/net.clj`.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -49,6 +50,8 @@ pub(crate) struct MessageRouter {
     state: Mutex<RouterState>,
     /// Wakes the delivery task, because a new message may be due before all others.
     changed: Notify,
+    /// Whether a node has replied to a call of the workload, even with an error.
+    pub(super) has_reply: AtomicBool,
 }
 
 struct RouterState {
@@ -107,6 +110,7 @@ impl MessageRouter {
             settings,
             state: Mutex::new(state),
             changed: Notify::new(),
+            has_reply: AtomicBool::new(false),
         })
     }
 
