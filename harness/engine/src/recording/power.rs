@@ -33,7 +33,8 @@ pub struct Forgotten {
     pub names: u64,
     /// The few files that lost the most bytes.
     pub files: Vec<String>,
-    /// Whether a file synced each write (`O_DSYNC`). The times of those syncs are unknown.
+    /// Whether a file synced each write (`O_DSYNC`) at unknown times. Only releases up to 0.1.6 set
+    /// it: the lab now sees each such write, and counts it as a sync.
     pub writes_through: bool,
     /// A few files that the node synced outside the folder. They lose nothing.
     pub outside: Vec<String>,

@@ -40,10 +40,6 @@ const SHADOWED: &[(libc::c_long, Rule)] = &[
         Rule::StopIf(2, libc::O_DSYNC | libc::O_TRUNC),
     ),
     (libc::SYS_openat2, Rule::Stop),
-    (
-        libc::SYS_pwritev2,
-        Rule::StopIf(5, libc::RWF_DSYNC | libc::RWF_SYNC),
-    ),
     (libc::SYS_truncate, Rule::Stop),
     (libc::SYS_ftruncate, Rule::Stop),
     (libc::SYS_fallocate, Rule::Stop),
@@ -93,7 +89,8 @@ const WRITING: &[libc::c_long] = &[
 /// The calls that a supervisor asks to intercept besides the syncs. It sends them as one byte.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct WantedCalls {
-    /// Those of [`SHADOWED`], to simulate power losses.
+    /// Those of [`SHADOWED`], to simulate power losses. The writes come with them, since a filter
+    /// cannot see whether a descriptor has `O_DSYNC`.
     pub(crate) shadowed: bool,
     pub(crate) renames: bool,
     pub(crate) writes: bool,
@@ -224,7 +221,8 @@ pub(crate) fn decide(listener: &OwnedFd, id: u64, decision: Decision) -> io::Res
 /// The system calls to filter, each with its rule: the syncs, and those that the supervisor's
 /// `request` adds. The first rule of a call applies.
 fn rules(request: WantedCalls) -> impl Iterator<Item = (libc::c_long, Rule)> {
-    let writing = if request.writes { WRITING } else { &[] };
+    let stops_writes = request.writes || request.shadowed;
+    let writing = if stops_writes { WRITING } else { &[] };
     let shadowed = SHADOWED
         .iter()
         .copied()
@@ -248,15 +246,10 @@ pub(crate) fn is_sync_call(call: &StoppedCall) -> bool {
     is_native(call) && SAVING.contains(&call.number.into())
 }
 
-/// Whether a call was stopped only because it might have been a write that is to fail.
+/// Whether a call was stopped only because it might be a write that is to fail, or syncs itself.
 pub(crate) fn is_plain_write(call: &StoppedCall) -> bool {
     let number = libc::c_long::from(call.number);
-    let is_shadowed = match SHADOWED.iter().find(|(shadowed, _)| *shadowed == number) {
-        Some((_, Rule::StopIf(index, bits))) => {
-            call.arguments[*index as usize] & u64::from(bits.cast_unsigned()) != 0
-        }
-        rule => rule.is_some(),
-    };
+    let is_shadowed = SHADOWED.iter().any(|(shadowed, _)| *shadowed == number);
     is_native(call) && WRITING.contains(&number) && !is_shadowed
 }
 

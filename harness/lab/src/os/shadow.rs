@@ -11,6 +11,7 @@ mod image;
 mod journal;
 mod pages;
 mod status;
+mod synced_writes;
 #[cfg(test)]
 mod tests;
 
@@ -18,3 +19,4 @@ pub use folder::Loss;
 pub(crate) use folder::{FileEffect, Shadow};
 pub use image::Image;
 pub(crate) use status::Scope;
+pub(crate) use synced_writes::SyncedWrite;

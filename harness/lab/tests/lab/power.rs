@@ -32,6 +32,10 @@ def preallocated():
     write(file, b'L')
     fsync(file)
     return file
+def wide(flags=0):
+    pwrite(log(), b'L', 3_000_000)
+    fsync(put('log'))
+    return put('log', flags=flags)
 def submit(*requests):
     # Each request of io_submit is a file, a code of linux/aio_abi.h, bytes and flags.
     setup, send, wait = (206, 209, 208) if uname().machine == 'x86_64' else (0, 2, 4)

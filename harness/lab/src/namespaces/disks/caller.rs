@@ -15,6 +15,8 @@ use crate::os::kernel::StoppedCall;
 const PATH_MAX: usize = 4_096;
 /// The default of `fs.aio-max-nr`. No queue takes more requests at once.
 const REQUESTS_MAX: u64 = 65_536;
+/// `UIO_MAXIOV`. The kernel refuses a write of more buffers.
+pub(super) const BUFFERS_MAX: u64 = 1_024;
 
 /// The calling thread's folder in `/proc`.
 pub(super) struct Caller(PathBuf);
@@ -28,12 +30,19 @@ pub(super) struct AsyncRequest {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum AsyncOperation {
-    /// A write with the flags of `pwritev2`.
-    Write {
-        flags: i32,
-    },
+    Write(WriteRequest),
     Fsync,
     Fdatasync,
+}
+
+/// What a call asks to have written to a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct WriteRequest {
+    /// `None` for the descriptor's position.
+    pub(super) offset: Option<u64>,
+    pub(super) length: u64,
+    /// The flags of `pwritev2`.
+    pub(super) flags: i32,
 }
 
 /// The state of an open file that its descriptors share.
@@ -44,7 +53,11 @@ pub(super) struct OpenState {
 
 impl Caller {
     pub(super) fn of(call: &StoppedCall) -> Self {
-        Caller(format!("/proc/{}", call.thread).into())
+        Caller::of_thread(call.thread)
+    }
+
+    pub(super) fn of_thread(thread: u32) -> Self {
+        Caller(format!("/proc/{thread}").into())
     }
 
     /// The path of one of the thread's files in `/proc`.
@@ -59,6 +72,11 @@ impl Caller {
             Ok(sizes) => !sizes.starts_with(b"0 "),
             Err(error) => !matches!(error.raw_os_error(), Some(libc::ENOENT | libc::ESRCH)),
         }
+    }
+
+    /// Whether the thread has ended, and has been reaped.
+    pub(super) fn is_gone(&self) -> bool {
+        matches!(self.0.try_exists(), Ok(false))
     }
 
     pub(super) fn descriptor_path(&self, descriptor: u64) -> PathBuf {
@@ -99,6 +117,16 @@ impl Caller {
         Ok(words.iter().map(|word| u64::from_ne_bytes(*word)).collect())
     }
 
+    /// The total length of `count` buffers, as `writev` takes them.
+    pub(super) fn length_of_buffers(&self, address: u64, count: u64) -> io::Result<u64> {
+        if count > BUFFERS_MAX {
+            return Ok(0);
+        }
+        let words = self.read_words(address, 2 * count)?;
+        let lengths = words.into_iter().skip(1).step_by(2);
+        Ok(lengths.fold(0, u64::saturating_add))
+    }
+
     /// The writes and syncs among the requests of an `io_submit`. Like the kernel, it stops at the
     /// first request with a bad address.
     pub(super) fn async_requests(&self, call: &StoppedCall) -> io::Result<Vec<AsyncRequest>> {
@@ -108,7 +136,7 @@ impl Caller {
         for index in 0..count.min(REQUESTS_MAX) {
             let mut address = [0; 8];
             // The start of a `struct iocb`; the offsets and codes are from `linux/aio_abi.h`.
-            let mut iocb = [0; 24];
+            let mut iocb = [0; 48];
             let read = memory
                 .read_exact_at(&mut address, list.wrapping_add(8 * index))
                 .and_then(|()| memory.read_exact_at(&mut iocb, u64::from_ne_bytes(address)));
@@ -117,8 +145,18 @@ impl Caller {
             }
 
             let flags = i32::from_ne_bytes([iocb[12], iocb[13], iocb[14], iocb[15]]);
+            let (words, _) = iocb.as_chunks::<8>();
+            let [buffer, size, offset] = [3, 4, 5].map(|index| u64::from_ne_bytes(words[index]));
+            let write = |length| {
+                AsyncOperation::Write(WriteRequest {
+                    offset: Some(offset),
+                    length,
+                    flags,
+                })
+            };
             let operation = match u16::from_ne_bytes([iocb[16], iocb[17]]) {
-                1 | 8 => AsyncOperation::Write { flags },
+                1 => write(size),
+                8 => write(self.length_of_buffers(buffer, size).unwrap_or(u64::MAX)),
                 2 => AsyncOperation::Fsync,
                 3 => AsyncOperation::Fdatasync,
                 _ => continue,
@@ -131,12 +169,14 @@ impl Caller {
         Ok(requests)
     }
 
-    pub(super) fn open_state(&self, descriptor: u64) -> Option<OpenState> {
+    pub(super) fn open_state(&self, descriptor: u64) -> io::Result<OpenState> {
         let name = format!("fdinfo/{}", as_c_int(descriptor));
-        let info = fs::read_to_string(self.file(&name)).ok()?;
-        Some(OpenState {
-            position: field(&info, "pos:")?.parse().ok()?,
-            flags: i32::from_str_radix(field(&info, "flags:")?, 8).ok()?,
+        let info = fs::read_to_string(self.file(&name))?;
+        let position = field(&info, "pos:").unwrap_or_default();
+        let flags = field(&info, "flags:").unwrap_or_default();
+        Ok(OpenState {
+            position: position.parse().map_err(io::Error::other)?,
+            flags: i32::from_str_radix(flags, 8).map_err(io::Error::other)?,
         })
     }
 

@@ -8,7 +8,7 @@ use std::path::Path;
 use testimony_box::inside;
 use testimony_engine::WriteError;
 
-use super::caller::{AsyncOperation, Caller, OpenState, as_c_int};
+use super::caller::{AsyncOperation, BUFFERS_MAX, Caller, OpenState, as_c_int};
 use crate::os::kernel::{self, Decision, StoppedCall};
 use crate::os::seccomp::is_native;
 
@@ -16,8 +16,6 @@ use crate::os::seccomp::is_native;
 const PAGE_BYTES: u64 = 4_096;
 /// The unit of `st_blocks`.
 const SECTOR_BYTES: u64 = 512;
-/// `UIO_MAXIOV`. The kernel refuses a write of more buffers.
-const BUFFERS_MAX: u64 = 1_024;
 /// The most bytes of a write that is cut short.
 const PART_MAX: u64 = 1 << 20;
 
@@ -69,7 +67,7 @@ impl DataWrite {
             libc::SYS_io_submit => {
                 let requests = caller.async_requests(call).ok()?.into_iter();
                 requests
-                    .filter(|request| matches!(request.operation, AsyncOperation::Write { .. }))
+                    .filter(|request| matches!(request.operation, AsyncOperation::Write(_)))
                     .find_map(|request| data_file(request.descriptor))?
             }
             libc::SYS_copy_file_range | libc::SYS_splice => data_file(args[2])?,
@@ -116,7 +114,7 @@ impl DataWrite {
         match self.form {
             WriteForm::Buffers { offset, .. } => {
                 let open = self.caller.open_state(self.descriptor);
-                open.is_some_and(|open| self.start(offset, &open) >= room)
+                open.is_ok_and(|open| self.start(offset, &open) >= room)
             }
             WriteForm::Allocation(end) => end > room,
             WriteForm::Other | WriteForm::Growth | WriteForm::Asynchronous => false,
@@ -144,7 +142,7 @@ impl DataWrite {
         else {
             return None;
         };
-        let open = self.caller.open_state(self.descriptor)?;
+        let open = self.caller.open_state(self.descriptor).ok()?;
         if open.flags & libc::O_DIRECT != 0 {
             return None;
         }

@@ -7,13 +7,15 @@ use std::io;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 
-use super::caller::{AsyncOperation, Caller, as_c_int};
+use super::caller::{AsyncOperation, Caller, WriteRequest, as_c_int};
 use crate::os::kernel::StoppedCall;
 use crate::os::seccomp::{SYS_RENAMEAT, is_native};
-use crate::os::shadow::{FileEffect, Scope};
+use crate::os::shadow::{FileEffect, Scope, SyncedWrite};
 
 /// `AT_FDCWD` as an argument.
 const CWD: u64 = libc::AT_FDCWD.cast_unsigned() as u64;
+/// The flag of `pwritev2` that overrules `O_APPEND`; from `linux/fs.h`.
+const RWF_NOAPPEND: i32 = 0x20;
 
 /// Describes how an intercepted system call affects the durability of files. The list is empty if
 /// the call is about to fail, or its thread is gone.
@@ -63,11 +65,20 @@ impl Caller {
             libc::SYS_fdatasync => self.decode_fsync(args, Scope::Data)?,
             libc::SYS_sync | libc::SYS_syncfs => vec![FileEffect::SyncAll],
             libc::SYS_msync => self.decode_msync(args)?,
-            // This write is intercepted only if its flags ask for a flush.
-            libc::SYS_pwritev2 => vec![self.decode_pwritev2(args)],
             libc::SYS_io_submit => self.decode_io_submit(call)?,
 
-            // Opening a file may empty it (`O_TRUNC`), or make each write durable (`O_SYNC`).
+            // These calls flush their own data, if their flags or their descriptor's ask for that.
+            libc::SYS_write
+            | libc::SYS_pwrite64
+            | libc::SYS_writev
+            | libc::SYS_pwritev
+            | libc::SYS_pwritev2
+            | libc::SYS_sendfile => Vec::from_iter(self.decode_write(call, args[0])?),
+            libc::SYS_splice | libc::SYS_copy_file_range => {
+                Vec::from_iter(self.decode_write(call, args[2])?)
+            }
+
+            // Opening a file may empty it (`O_TRUNC`), or give such a descriptor (`O_SYNC`).
             libc::SYS_openat => effects_of_open(self.path(args[0], args[1])?, as_c_int(args[2])),
             libc::SYS_openat2 => self.decode_openat2(args)?,
             #[cfg(target_arch = "x86_64")]
@@ -80,7 +91,11 @@ impl Caller {
             libc::SYS_ftruncate => {
                 vec![FileEffect::Truncate(self.descriptor_path(args[0]), args[1])]
             }
-            libc::SYS_fallocate => vec![self.decode_fallocate(args)],
+            libc::SYS_fallocate => {
+                let mut effects = vec![self.decode_fallocate(args)];
+                effects.extend(self.decode_write(call, args[0])?);
+                effects
+            }
 
             // These calls give a file another name. `libc` lacks `renameat` on some architectures.
             SYS_RENAMEAT | libc::SYS_renameat2 | libc::SYS_linkat => {
@@ -120,11 +135,81 @@ impl Caller {
         self.syncs_of_mapped_files(start, start.saturating_add(length))
     }
 
-    /// Decodes `pwritev2`, which is intercepted only if its flags ask for a sync.
-    fn decode_pwritev2(&self, args: [u64; 6]) -> FileEffect {
-        let [file, .., flags] = args;
-        let scope = sync_scope(as_c_int(flags) & libc::RWF_SYNC != 0);
-        FileEffect::WriteThrough(self.descriptor_path(file), scope)
+    /// Decodes a call that writes through `descriptor`. `None` unless it syncs what it writes.
+    fn decode_write(&self, call: &StoppedCall, descriptor: u64) -> io::Result<Option<FileEffect>> {
+        if !self.descriptor_path(descriptor).metadata()?.is_file() {
+            return Ok(None);
+        }
+
+        let args = call.arguments;
+        let number = libc::c_long::from(call.number);
+        let length = match number {
+            libc::SYS_write | libc::SYS_pwrite64 => args[2],
+            libc::SYS_sendfile => args[3],
+            libc::SYS_splice | libc::SYS_copy_file_range => args[4],
+            // It syncs only the file's new layout.
+            libc::SYS_fallocate => 0,
+            _ => self.length_of_buffers(args[1], args[2])?,
+        };
+        let offset = match number {
+            // To `pwritev2`, the offset -1 means the descriptor's position.
+            libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2 if args[3] != u64::MAX => {
+                Some(args[3])
+            }
+            libc::SYS_splice | libc::SYS_copy_file_range if args[3] != 0 => {
+                self.read_words(args[3], 1)?.pop()
+            }
+            libc::SYS_fallocate => Some(0),
+            _ => None,
+        };
+        let flags = match number {
+            libc::SYS_pwritev2 => as_c_int(args[5]),
+            _ => 0,
+        };
+        let request = WriteRequest {
+            offset,
+            length,
+            flags,
+        };
+        self.effect_of_write(descriptor, request, Some(call.thread))
+    }
+
+    /// The effect of a write that syncs itself, by its own flags or by those of its descriptor. The
+    /// kernel tells the latter, so a duplicated or inherited descriptor has them too.
+    fn effect_of_write(
+        &self,
+        descriptor: u64,
+        request: WriteRequest,
+        writer: Option<u32>,
+    ) -> io::Result<Option<FileEffect>> {
+        let open = self.open_state(descriptor)?;
+        let asks_for = |of_open: i32, of_call: i32| {
+            open.flags & of_open == of_open || request.flags & of_call != 0
+        };
+        let scope = if asks_for(libc::O_SYNC, libc::RWF_SYNC) {
+            Scope::Inode
+        } else if asks_for(libc::O_DSYNC, libc::RWF_DSYNC) {
+            Scope::Data
+        } else {
+            return Ok(None);
+        };
+
+        let path = self.descriptor_path(descriptor);
+        let start = request.offset.unwrap_or(open.position);
+        let mut write = SyncedWrite {
+            bytes: start..start.saturating_add(request.length),
+            is_at_position: request.offset.is_none(),
+            scope,
+            writer,
+        };
+        // Other threads may append first.
+        if asks_for(libc::O_APPEND, libc::RWF_APPEND) {
+            let size = path.metadata()?.len();
+            let is_overruled = request.flags & RWF_NOAPPEND != 0;
+            write.bytes = if is_overruled { start } else { size }..u64::MAX;
+            write.is_at_position = false;
+        }
+        Ok(Some(FileEffect::WriteThrough(path, write)))
     }
 
     /// Decodes `openat2`, whose flags are the first word of a `struct open_how`.
@@ -153,7 +238,7 @@ impl Caller {
         let requests = self.async_requests(call)?;
         let has_sync = requests
             .iter()
-            .any(|request| !matches!(request.operation, AsyncOperation::Write { .. }));
+            .any(|request| !matches!(request.operation, AsyncOperation::Write(_)));
 
         let mut effects = Vec::new();
         for request in requests {
@@ -165,17 +250,16 @@ impl Caller {
             if !metadata.is_file() && !metadata.is_dir() {
                 continue;
             }
-            effects.push(match request.operation {
-                AsyncOperation::Fsync => FileEffect::Sync(path, metadata, Scope::Inode),
-                AsyncOperation::Fdatasync => FileEffect::Sync(path, metadata, Scope::Data),
-                // A sync among the same requests may cover a write that has yet to be made.
-                AsyncOperation::Write { flags } if has_sync || flags & libc::RWF_SYNC != 0 => {
-                    FileEffect::WriteThrough(path, Scope::Inode)
+            effects.extend(match request.operation {
+                AsyncOperation::Fsync => Some(FileEffect::Sync(path, metadata, Scope::Inode)),
+                AsyncOperation::Fdatasync => Some(FileEffect::Sync(path, metadata, Scope::Data)),
+                AsyncOperation::Write(mut write) => {
+                    // A sync among the same requests may cover a write that has yet to be made.
+                    if has_sync {
+                        write.flags |= libc::RWF_SYNC;
+                    }
+                    self.effect_of_write(request.descriptor, write, None)?
                 }
-                AsyncOperation::Write { flags } if flags & libc::RWF_DSYNC != 0 => {
-                    FileEffect::WriteThrough(path, Scope::Data)
-                }
-                AsyncOperation::Write { .. } => continue,
             });
         }
         Ok(effects)
@@ -206,16 +290,7 @@ impl Caller {
 }
 
 fn effects_of_open(path: PathBuf, flags: i32) -> Vec<FileEffect> {
-    let emptied = (flags & libc::O_TRUNC != 0).then(|| FileEffect::Truncate(path.clone(), 0));
-    let scope = sync_scope(flags & libc::O_SYNC == libc::O_SYNC);
-    let through = (flags & libc::O_DSYNC != 0).then_some(FileEffect::WriteThrough(path, scope));
-    emptied.into_iter().chain(through).collect()
-}
-
-fn sync_scope(is_whole_inode: bool) -> Scope {
-    if is_whole_inode {
-        Scope::Inode
-    } else {
-        Scope::Data
-    }
+    let emptied = (flags & libc::O_TRUNC != 0).then_some(FileEffect::Truncate(path, 0));
+    let synced = (flags & libc::O_DSYNC != 0).then_some(FileEffect::OpenSynced);
+    emptied.into_iter().chain(synced).collect()
 }

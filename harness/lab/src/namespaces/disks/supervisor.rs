@@ -381,12 +381,20 @@ impl SupervisorThread {
                 decide(listener, call.id, Decision::Fail(libc::ENOSYS));
             }
             Ok(Some(call)) => {
+                let mut may_wait = true;
+                if is_plain_write(&call) {
+                    // The disk comes first, since the part of a short write syncs itself too.
+                    let disk = self.shared.disk.as_ref();
+                    let is_synced = disk.is_some_and(|disk| disk.follow_write(&call));
+                    // A power loss must not hold the others up: a node answers by such a write.
+                    may_wait = is_synced && self.shared.orders().stalled;
+                }
+
                 let spoilt = self.shared.orders().writes.spoil(&call);
                 match spoilt {
                     Some(decision) => decide(listener, call.id, decision),
-                    // A power loss must not hold these up: a node answers by such a write.
-                    None if is_plain_write(&call) => decide(listener, call.id, Decision::Proceed),
-                    None => self.admit(node, listener, call),
+                    None if may_wait => self.admit(node, listener, call),
+                    None => decide(listener, call.id, Decision::Proceed),
                 }
             }
             Ok(None) => {}

@@ -9,6 +9,7 @@ use testimony_engine::power::RuleEffect;
 use testimony_engine::{Chance, DiskRules, NodeName};
 use tokio::time::Instant;
 
+use super::caller::Caller;
 use super::notices;
 use crate::os::kernel::{Decision, StoppedCall};
 use crate::os::open_files;
@@ -91,6 +92,7 @@ impl VolatileDisk {
     pub(super) fn fail(&self, call: &StoppedCall) {
         // An error stays in the state, and the next power loss reports it.
         let _ = self.state().with(|shadow| {
+            finish_writes_before(call, shadow)?;
             notices::read(call)?
                 .iter()
                 .try_for_each(|notice| match notice {
@@ -103,24 +105,29 @@ impl VolatileDisk {
     /// Applies an intercepted call to the model of durable data. A sync then succeeds without
     /// reaching the real disk; the kernel executes other calls.
     pub(super) fn follow(&self, call: &StoppedCall) -> Decision {
-        let mut state = self.state();
-        let synced = state.with(|shadow| {
-            let notices = notices::read(call)?;
-            notices.iter().try_for_each(|notice| shadow.note(notice))?;
-            Ok(matches!(
-                notices[..],
-                [FileEffect::Sync(..) | FileEffect::SyncAll, ..]
-            ))
-        });
-        if !synced.unwrap_or(false) {
-            return Decision::Proceed;
-        }
-        state.last_sync = Some(Instant::now());
+        let effects = self.state().note(call);
+        let is_sync = matches!(
+            effects[..],
+            [FileEffect::Sync(..) | FileEffect::SyncAll, ..]
+        );
         // Only the kernel can complete an asynchronous request.
-        if libc::c_long::from(call.number) == libc::SYS_io_submit {
-            return Decision::Proceed;
+        if is_sync && libc::c_long::from(call.number) != libc::SYS_io_submit {
+            Decision::Succeed
+        } else {
+            Decision::Proceed
         }
-        Decision::Succeed
+    }
+
+    /// Applies a plain write to the model of durable data. Returns whether it syncs itself.
+    pub(super) fn follow_write(&self, call: &StoppedCall) -> bool {
+        let mut state = self.state();
+        // Most programs never open such a descriptor, and their writes need no look into `/proc`.
+        let may_sync = libc::c_long::from(call.number) == libc::SYS_pwritev2
+            || state
+                .shadow
+                .as_ref()
+                .is_ok_and(Shadow::expects_synced_writes);
+        may_sync && !state.note(call).is_empty()
     }
 
     /// Lets `time` pass in the model of durable data, which commits and writes back periodically.
@@ -139,6 +146,29 @@ impl VolatileDisk {
 }
 
 impl State {
+    /// Applies an intercepted call to the shadow, and returns its effects.
+    fn note(&mut self, call: &StoppedCall) -> Vec<FileEffect> {
+        let effects = self.with(|shadow| {
+            finish_writes_before(call, shadow)?;
+            let effects = notices::read(call)?;
+            effects.iter().try_for_each(|effect| shadow.note(effect))?;
+            Ok(effects)
+        });
+        // An error stays in the state, and the next power loss reports it.
+        let effects = effects.unwrap_or_default();
+
+        let is_sync = |effect: &FileEffect| {
+            matches!(
+                effect,
+                FileEffect::Sync(..) | FileEffect::SyncAll | FileEffect::WriteThrough(..)
+            )
+        };
+        if effects.iter().any(is_sync) {
+            self.last_sync = Some(Instant::now());
+        }
+        effects
+    }
+
     /// Runs `work` on the shadow. After one error, every later call returns that error.
     fn with<T>(&mut self, work: impl FnOnce(&mut Shadow) -> io::Result<T>) -> io::Result<T> {
         let shadow = self
@@ -147,4 +177,9 @@ impl State {
             .map_err(|error| io::Error::other(error.clone()))?;
         work(shadow).inspect_err(|error| self.shadow = Err(error.to_string()))
     }
+}
+
+/// Tells the shadow that the earlier writes of the calling thread, and of ended ones, are over.
+fn finish_writes_before(call: &StoppedCall, shadow: &mut Shadow) -> io::Result<()> {
+    shadow.finish_writes(|thread| thread == call.thread || Caller::of_thread(thread).is_gone())
 }

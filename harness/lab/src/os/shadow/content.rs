@@ -8,7 +8,7 @@ use std::io;
 use std::ops::Range;
 use std::path::Path;
 
-use super::pages::{CHUNK, ChangedPage, Pages};
+use super::pages::{CHUNK, ChangedPage, PAGE, Pages};
 use super::status::{Scope, Status, Written};
 
 /// A sync always compares all pages of a file that has at most this many.
@@ -42,14 +42,35 @@ impl Content {
         scope: Scope,
         matters: bool,
     ) -> io::Result<bool> {
+        // The sync of a part may have seen the present size without making it durable.
+        let is_resized = self.durable.size() != seen.len();
         let written = self.compare_cheaply(file, seen.len())?;
-        let commits = self.status.sync(seen, written, scope);
+        let commits = self.status.sync(seen, written, scope) || is_resized;
         // A first write to preallocated space commits the journal. Only the content shows it, so
         // compare the pages that the sync skipped too.
         if matters && !commits && self.status.is_preallocated {
             return Ok(self.compare_rest(file)? == Written::Zeros);
         }
         Ok(commits)
+    }
+
+    /// Makes the pages with these bytes durable, and the size that covers them. Returns whether
+    /// that commits the journal.
+    pub(super) fn sync_part(
+        &mut self,
+        file: &File,
+        bytes: &Range<u64>,
+        scope: Scope,
+    ) -> io::Result<bool> {
+        let seen = file.metadata()?;
+        let pages = bytes.start / PAGE..bytes.end.div_ceil(PAGE);
+        let end = pages.end.saturating_mul(PAGE).min(seen.len());
+        let grows = bytes.start < end && self.durable.size() < end;
+        if grows {
+            self.durable.resize(end);
+        }
+        let changed = self.durable.read(file, pages)?;
+        Ok(self.status.sync_part(&seen, written(&changed), scope) || grows)
     }
 
     /// Makes the file's present content durable as part of a journal commit, and compares every

@@ -10,6 +10,7 @@ use std::ffi::OsString;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::mem::take;
+use std::ops::Range;
 use std::os::unix::ffi::OsStringExt;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -24,6 +25,7 @@ use super::image::{Entry, Id, Image, NAMED_MAX, id};
 use super::journal::{FileSystemJournal, Names};
 use super::pages::{Pages, check_memory_limit};
 use super::status::{Scope, Status};
+use super::synced_writes::{SyncedWrite, WritesUnderWay};
 
 /// The journal commits by itself this often.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
@@ -39,8 +41,10 @@ pub(crate) enum FileEffect {
     Sync(PathBuf, Metadata, Scope),
     /// Syncs the file system.
     SyncAll,
-    /// Opens or creates a file so that each write is a sync.
-    WriteThrough(PathBuf, Scope),
+    /// Opens a descriptor whose writes sync themselves. That alone makes nothing durable.
+    OpenSynced,
+    /// Writes to a file, and syncs the written pages.
+    WriteThrough(PathBuf, SyncedWrite),
     /// Sets a file's size.
     Truncate(PathBuf, u64),
     /// Preallocates a file up to a size.
@@ -86,9 +90,9 @@ pub(crate) struct Shadow {
     pending_truncations: BTreeMap<Id, Stamp>,
     /// Files that are being extended, with their new sizes.
     pending_extensions: BTreeMap<Id, u64>,
-    write_through: BTreeMap<Id, Scope>,
-    /// Paths that are being opened with `O_SYNC` or `O_DSYNC`, and do not exist yet.
-    pending_write_through: BTreeMap<PathBuf, Scope>,
+    writes_under_way: WritesUnderWay,
+    /// Whether a write has synced itself, or a descriptor was opened for that.
+    expects_synced_writes: bool,
     /// How many pages the shadow holds in memory.
     pages_in_memory: usize,
     since_commit: Duration,
@@ -117,8 +121,8 @@ impl Shadow {
             folder_syncs: FolderSyncs::default(),
             pending_truncations: BTreeMap::new(),
             pending_extensions: BTreeMap::new(),
-            write_through: BTreeMap::new(),
-            pending_write_through: BTreeMap::new(),
+            writes_under_way: WritesUnderWay::default(),
+            expects_synced_writes: false,
             since_commit: Duration::ZERO,
             since_write_back: Duration::ZERO,
         };
@@ -133,12 +137,15 @@ impl Shadow {
             self.commit()?;
             self.journal.forget_old_unnamed_files();
         }
-        self.track_new_write_through_files()?;
 
         match notice {
             FileEffect::Sync(path, metadata, scope) => self.sync(path, metadata, *scope),
             FileEffect::SyncAll => self.sync_all(),
-            FileEffect::WriteThrough(path, scope) => self.note_write_through(path, *scope),
+            FileEffect::OpenSynced => {
+                self.expects_synced_writes = true;
+                Ok(())
+            }
+            FileEffect::WriteThrough(path, write) => self.note_write_through(path, write),
             FileEffect::Truncate(path, size) => {
                 self.note_extension(path, *size)?;
                 self.note_truncation(path, Some(*size))
@@ -155,24 +162,31 @@ impl Shadow {
         }
     }
 
-    /// Notes that writes to the file at `path` sync themselves, as with `O_SYNC` or `O_DSYNC`.
-    fn note_write_through(&mut self, path: &Path, scope: Scope) -> io::Result<()> {
+    /// Whether plain writes have to be looked at. Until then, none can sync itself.
+    pub(crate) fn expects_synced_writes(&self) -> bool {
+        self.expects_synced_writes
+    }
+
+    /// Makes the pages of the writes durable that have synced themselves and are over. A thread
+    /// `has_left` its write when it makes another call, or ends.
+    pub(crate) fn finish_writes(&mut self, has_left: impl Fn(u32) -> bool) -> io::Result<()> {
+        let over = self.writes_under_way.take_over(has_left);
+        self.sync_writes(over)
+    }
+
+    fn note_write_through(&mut self, path: &Path, write: &SyncedWrite) -> io::Result<()> {
+        self.expects_synced_writes = true;
         if let Some(file) = self.journal.file(path)? {
-            self.write_through(file, scope);
-        } else if let Some(future) = resolve_parent(path)
-            && !future.exists()
-        {
-            // The call has yet to create the file.
-            self.pending_write_through.insert(future, scope);
+            self.writes_under_way.add(file, write.clone());
         }
         Ok(())
     }
 
     /// Notes that the file at `from` is about to get the name `to`.
     fn note_rename_or_link(&mut self, from: &Path, to: &Path) -> io::Result<()> {
-        // First account for earlier writes to `O_SYNC` and `O_DSYNC` files, so that they do
-        // not seem to have committed the new name.
-        self.sync_write_through(Status::has_changed)?;
+        // First account for the writes that sync themselves, so that they do not seem to have
+        // committed the new name.
+        self.sync_writes(self.writes_under_way.all())?;
         for metadata in [from, to].into_iter().flat_map(fs::metadata) {
             self.with_status(id(&metadata), |status| status.is_dirty = true);
         }
@@ -194,9 +208,8 @@ impl Shadow {
         if !self.rules.has(DiskRule::FailedSyncs) {
             return Ok(());
         }
-        self.track_new_write_through_files()?;
         let file = self.journal.seen_file(path, metadata)?;
-        let Some(file) = file.filter(|file| !self.write_through.contains_key(file)) else {
+        let Some(file) = file.filter(|file| !self.writes_under_way.has(*file)) else {
             return Ok(());
         };
         self.commit()?;
@@ -240,8 +253,6 @@ impl Shadow {
     ///
     /// No program may use the folder any more. It is unchanged until [`Self::put_back`].
     pub(crate) fn lose(&mut self, surviving_percent: u32, rng: &mut Chance) -> io::Result<Loss> {
-        self.track_new_write_through_files()?;
-        let writes_through = !self.write_through.is_empty();
         self.finish_syncs_before_loss(surviving_percent)?;
         let mut after = self.durable_image(surviving_percent)?;
 
@@ -252,7 +263,6 @@ impl Shadow {
         }
 
         let forgotten = Forgotten {
-            writes_through,
             outside: self.synced_paths_outside(),
             ..before.lost_in(&after)
         };
@@ -266,9 +276,7 @@ impl Shadow {
     /// Brings the durable state up to date for a power loss that spares `surviving_percent` of the
     /// unsynced pages.
     fn finish_syncs_before_loss(&mut self, surviving_percent: u32) -> io::Result<()> {
-        // The lab does not see single writes to `O_SYNC` and `O_DSYNC` files, so all of them count
-        // as synced.
-        self.sync_write_through(|_, _| true)?;
+        self.sync_writes(self.writes_under_way.all())?;
         // Pages that were written back may have made a file longer, which takes a commit.
         if surviving_percent > 0 {
             self.commit()?;
@@ -357,7 +365,7 @@ impl Shadow {
 
     fn sync(&mut self, path: &Path, metadata: &Metadata, scope: Scope) -> io::Result<()> {
         match self.journal.seen_file(path, metadata)? {
-            Some(file) => self.sync_file(file, metadata, scope),
+            Some(file) => self.sync_file(file, metadata, scope, None),
             None => self.sync_folder(id(metadata)),
         }
     }
@@ -371,8 +379,15 @@ impl Shadow {
         Ok(())
     }
 
-    /// Makes a file's content durable, and commits the journal if ext4 would.
-    fn sync_file(&mut self, file: Id, metadata: &Metadata, scope: Scope) -> io::Result<()> {
+    /// Makes a file's content durable, or only the pages with the bytes `part`, and commits the
+    /// journal if ext4 would.
+    fn sync_file(
+        &mut self,
+        file: Id,
+        metadata: &Metadata,
+        scope: Scope,
+        part: Option<&Range<u64>>,
+    ) -> io::Result<()> {
         self.with_content(file, |content| content.bare = None);
         // Assume a commit for a file without a durable name: it is new, or lies outside the tracked
         // folder.
@@ -389,9 +404,11 @@ impl Shadow {
         }
         let matters = !(self.pending_truncations.is_empty() && self.pending_extensions.is_empty())
             || self.journal.has_changes()?;
-        match self.update(file, |content, file| {
-            content.sync(file, metadata, scope, matters)
-        })? {
+        let commits = self.update(file, |content, file| match part {
+            Some(bytes) => content.sync_part(file, bytes, scope),
+            None => content.sync(file, metadata, scope, matters),
+        })?;
+        match commits {
             Some(true) if matters && !surely_commits => self.commit()?,
             Some(_) => {}
             None => drop(self.journal.durable_at_next_commit.insert(file)),
@@ -399,32 +416,15 @@ impl Shadow {
         Ok(())
     }
 
-    /// Counts the `wanted` files that are open with `O_SYNC` or `O_DSYNC` as synced now. The lab
-    /// does not see their single writes.
-    fn sync_write_through(&mut self, wanted: fn(&Status, &Metadata) -> bool) -> io::Result<()> {
-        let mut files = self.write_through_files(wanted)?.into_iter();
-        files.try_for_each(|(file, metadata, scope)| self.sync_file(file, &metadata, scope))
-    }
-
-    fn write_through_files(
-        &self,
-        wanted: fn(&Status, &Metadata) -> bool,
-    ) -> io::Result<Vec<(Id, Metadata, Scope)>> {
-        let mut files = Vec::new();
-        for (file, scope) in &self.write_through {
-            if let Some(inode) = self.journal.inodes.get(file) {
+    /// Counts the pages of these writes as synced in their present state.
+    fn sync_writes(&mut self, writes: Vec<(Id, SyncedWrite)>) -> io::Result<()> {
+        for (file, write) in writes {
+            if let Some(inode) = self.journal.inodes.get(&file) {
                 let metadata = inode.file.metadata()?;
-                files.extend(
-                    wanted(&inode.content.status, &metadata).then_some((*file, metadata, *scope)),
-                );
+                self.sync_file(file, &metadata, write.scope, Some(&write.bytes))?;
             }
         }
-        Ok(files)
-    }
-
-    fn write_through(&mut self, file: Id, scope: Scope) {
-        let known = self.write_through.entry(file).or_insert(scope);
-        *known = scope.max(*known);
+        Ok(())
     }
 
     fn sync_all(&mut self) -> io::Result<()> {
@@ -447,11 +447,11 @@ impl Shadow {
         if have_names_changed {
             self.pages_in_memory = pages_in_memory(&self.journal);
             self.folder_syncs.adopt(&mut self.journal);
-            // Count the writes so far to `O_SYNC` and `O_DSYNC` files as part of this commit. A
-            // later commit for them would also make later names durable.
-            for (file, metadata, _) in self.write_through_files(Status::has_changed)? {
+            // Count the writes that sync themselves as part of this commit. A later commit for
+            // them would also make later names durable.
+            for (file, write) in self.writes_under_way.all() {
                 self.update(file, |content, file| {
-                    content.sync(file, &metadata, Scope::Inode, false)
+                    content.sync_part(file, &write.bytes, Scope::Inode)
                 })?;
             }
         }
@@ -554,17 +554,6 @@ impl Shadow {
         }
     }
 
-    /// Starts tracking the write-through files that have been created since their `open` was seen.
-    fn track_new_write_through_files(&mut self) -> io::Result<()> {
-        for (path, scope) in take(&mut self.pending_write_through) {
-            match self.journal.file(&path)? {
-                Some(file) => self.write_through(file, scope),
-                None => self.pending_write_through.extend([(path, scope)]),
-            }
-        }
-        Ok(())
-    }
-
     /// Updates the durable content of a file. Returns `None` if the folder has no such file.
     fn update<T>(
         &mut self,
@@ -652,9 +641,4 @@ fn pages_in_memory(journal: &FileSystemJournal) -> usize {
         .values()
         .map(|inode| inode.content.durable.pages_in_memory())
         .sum()
-}
-
-/// The path of a future file in a form that outlives the process, unlike `/proc/PID/cwd`.
-fn resolve_parent(path: &Path) -> Option<PathBuf> {
-    Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?))
 }

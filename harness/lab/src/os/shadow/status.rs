@@ -75,8 +75,12 @@ impl Status {
         self.synced = Some(Fields::of(seen));
     }
 
-    pub(super) fn has_changed(&self, seen: &Metadata) -> bool {
-        self.synced != Some(Fields::of(seen))
+    /// Like [`Self::sync`], for some of the file's pages. If the file has taken more room, others
+    /// may have yet to get their blocks, and their sync commits as one of preallocated space does.
+    pub(super) fn sync_part(&mut self, seen: &Metadata, written: Written, scope: Scope) -> bool {
+        let before = self.synced.map(|fields| fields.size_and_blocks);
+        self.is_preallocated |= before != Some(Fields::of(seen).size_and_blocks);
+        self.sync(seen, written, scope)
     }
 
     /// Records a sync of the file, and returns whether ext4 would commit its journal for it.
