@@ -377,6 +377,7 @@ impl Conductor {
     fn on_fault_healed(&mut self, injection: u64) {
         let was_awaited = self.injections.healed(injection);
         if was_awaited {
+            self.follow_failed_writes(injection);
             self.focus_on(FocusEvent::Heal);
             self.workload.look_back(self.now);
         }

@@ -2,6 +2,7 @@
 
 pub(super) mod absences;
 mod backlog;
+mod failed_writes;
 mod hold;
 mod idle_cuts;
 mod lag;
@@ -130,6 +131,8 @@ pub(super) struct Injections {
     pub(super) allowed_restarts: Restarts,
     /// The kinds of faults whose heal restarts the nodes that they hit.
     needs_restart: Vec<FaultKind>,
+    /// How many faults with failed writes each node has outlived since its last restart.
+    outlived_writes: BTreeMap<NodeName, u32>,
     /// The kinds of faults that would now come too soon after an excuse, and how many faults were
     /// left out for that.
     pub(super) too_soon: Vec<FaultKind>,
@@ -166,6 +169,7 @@ impl Injections {
             is_held: false,
             allowed_restarts: Restarts::Any,
             needs_restart: plan.keys().findings.needs_restart.clone(),
+            outlived_writes: BTreeMap::new(),
             too_soon: Vec::new(),
             spaced_out: 0,
             pacing: tempo::Pacing::of(plan),

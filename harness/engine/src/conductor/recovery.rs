@@ -176,6 +176,9 @@ impl Conductor {
             self.monitor
                 .stayed_slow(self.now, slowdown.takes, slowdown.before);
         }
+        if self.restart_after_failed_writes() {
+            return self.recover_again();
+        }
         if self.begin_majorities() {
             self.deadline = self.now;
             return;

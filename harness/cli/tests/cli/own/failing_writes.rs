@@ -62,7 +62,7 @@ fn spoilt_calls(lab: &str, fault: &str) -> Option<Vec<String>> {
     }
 
     let run = typed(folder, "run").exits_with(0);
-    run.says(&["1 verified"]);
+    run.says(&["2 verified", "1 restart"]);
     let lines = text_of(folder, "runs/latest/nodes/n1/stdout");
     Some(lines.lines().map(str::to_owned).collect())
 }
@@ -152,6 +152,17 @@ fn a_server_that_overlooks_a_short_write_is_found_at_its_next_start() {
         let run = typed(folder.path(), "run").exits_with(1);
         run.says(&["JSONDecodeError"]);
     }
+}
+
+#[test]
+fn a_server_that_outlives_a_failed_write_is_restarted_without_a_planned_kill() {
+    let fault = SHORT_WRITE_AND_KILL[0];
+    let Some(folder) = server("virtual", &[fault]) else {
+        return;
+    };
+    change(folder.path(), "server.py", "== len(line)", "> 0");
+    let run = typed(folder.path(), "run").exits_with(1);
+    run.says(&["JSONDecodeError", "kill-one"]);
 }
 
 #[cfg(slow_tests)]

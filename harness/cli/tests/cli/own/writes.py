@@ -19,7 +19,7 @@ BYTES = b"0123456789"
 
 
 def new_file(path: Path) -> int:
-    return os.open(path, os.O_CREAT | os.O_RDWR)
+    return os.open(path, os.O_CREAT | os.O_RDWR | os.O_TRUNC)
 
 
 def attempt(name: str, call: Callable[[], int | None]) -> int:

@@ -100,6 +100,20 @@ impl Monitor {
         self.faults.past_broken_disk.insert(node);
     }
 
+    /// Whether the node has [gone on](Self::went_on_after_disk) after its disk was last broken.
+    pub(crate) fn has_gone_on_after_disk(&self, node: &NodeName) -> bool {
+        self.faults.past_broken_disk.contains(node)
+    }
+
+    /// Whether the node has ended by itself since its disk was last broken.
+    pub(crate) fn has_ended_since_broken_disk(&self, node: &NodeName) -> bool {
+        let Some(broken_at) = self.faults.disks_broken_at.get(node) else {
+            return false;
+        };
+        let mut exits = self.ended.iter();
+        exits.any(|exit| exit.node == *node && exit.time >= *broken_at)
+    }
+
     /// Adds to an exit the node's last lines, and its excuse if it has one.
     fn with_log_and_excuse(&mut self, mut ended: Ended, tail: &Tail, shortage: Shortage) -> Ended {
         let now = ended.time;
