@@ -35,7 +35,7 @@ use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
-use crate::fault::links::IdleCut;
+use crate::fault::idleness::Idleness;
 use crate::finding::{Monitor, TakeAway};
 use crate::plan::virtual_lab::Behaviours;
 use crate::plan::{CALL_GRACE, Plan, RunSpec, Tempo};
@@ -314,10 +314,10 @@ impl Conductor {
         }
     }
 
-    /// Notes that a cut has held nothing back, just before its [`Signal::Healed`]. Returns whether
+    /// Notes that a fault has hit nothing, just before its [`Signal::Healed`]. Returns whether
     /// that takes it out of the verified faults.
     #[doc(hidden)]
-    pub fn note_idle_cut(&mut self, injection: u64, idle: IdleCut) -> bool {
+    pub fn note_idle_fault(&mut self, injection: u64, idle: Idleness) -> bool {
         self.injections.was_idle(injection, idle)
     }
 

@@ -4,6 +4,8 @@ pub mod action;
 pub(crate) mod declared;
 pub(crate) mod draw;
 #[doc(hidden)]
+pub mod idleness;
+#[doc(hidden)]
 pub mod links;
 
 use std::collections::BTreeSet;

@@ -18,7 +18,7 @@ pub use gate::Traffic;
 pub(crate) use probe::Probe;
 use proxy::{Proxy, Way};
 pub use testimony_engine::fault::links::Shape;
-pub(crate) use testimony_engine::fault::links::{Effect, IdleCut, LinkFault, LinkFaults};
+pub(crate) use testimony_engine::fault::links::{Effect, LinkFault, LinkFaults};
 
 /// All directed links of a cluster. Dropping it closes every connection.
 #[derive(Debug)]

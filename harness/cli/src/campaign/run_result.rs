@@ -272,11 +272,12 @@ impl RunResult {
     }
 
     /// The [`faults`](Self::faults), unless the run has tried some and seen none take effect. A
-    /// node may crash of a fault before that is verified.
+    /// node may crash of a fault before that is verified, and an idle power loss still kills.
     pub(crate) fn certain_faults(&self) -> Option<BTreeSet<String>> {
         let faults = self.faults();
         let is_unsure = faults.is_empty() && self.summary.all_injections().failed > 0;
-        (!is_unsure).then_some(faults)
+        let has_idle_loss = self.summary.idle_losses().next().is_some();
+        (!is_unsure && !has_idle_loss).then_some(faults)
     }
 
     /// The statistics of this run, in a form that can be summed over a campaign. A run outside

@@ -6,7 +6,7 @@ use std::path::Path;
 use testimony_engine::{Draft, Plan};
 use testimony_systems::{scenario, targets};
 
-use crate::example::{change, example_in_lab};
+use crate::example::{PYTHON, change, example_in_lab};
 use crate::program::{Answer, file, has_lab, typed};
 
 /// One power loss in a short run, with deadlines for a busy machine.
@@ -60,6 +60,55 @@ fn a_server_that_syncs_passes() {
         run(folder.path())
             .exits_with(0)
             .says(&["1 verified", "n1 forgot"]);
+    }
+}
+
+/// The labs that lose power. The quick tests take only the cheaper one.
+const LABS: &[&str] = if cfg!(slow_tests) {
+    &["virtual", "netns"]
+} else {
+    &["virtual"]
+};
+
+/// Runs `store.py`, which keeps its values in this `way`, through two power losses.
+fn run_store(lab: &str, way: &str) -> Option<Answer> {
+    if !has_lab(lab) {
+        return None;
+    }
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    file(folder.path(), "store.py", include_str!("power/store.py"));
+    let scenario = include_str!("power/store.toml").replace("python3", PYTHON);
+    file(folder.path(), "scenario.toml", scenario);
+    Some(typed(
+        folder.path(),
+        &format!("run --lab {lab} --set WAY={way}"),
+    ))
+}
+
+#[test]
+fn a_loss_counts_if_the_node_was_writing_although_it_synced_every_update() {
+    for (lab, way) in LABS
+        .iter()
+        .flat_map(|lab| [(lab, "dsync"), (lab, "mapped")])
+    {
+        if let Some(run) = run_store(lab, way) {
+            run.exits_with(0).says(&["2 verified", "n1 forgot"]);
+        }
+    }
+}
+
+#[test]
+fn a_loss_is_idle_if_only_the_start_of_the_node_changes_its_folder() {
+    for run in LABS.iter().filter_map(|lab| run_store(lab, "elsewhere")) {
+        run.exits_with(4)
+            .says(&["2 idle", "Nothing in `{data}` changed"]);
+    }
+}
+
+#[test]
+fn an_unused_descriptor_with_o_dsync_saves_nothing() {
+    for run in LABS.iter().filter_map(|lab| run_store(lab, "idle-dsync")) {
+        run.exits_with(1).says(&["n1 never synced"]);
     }
 }
 

@@ -4,7 +4,7 @@ pub(super) mod absences;
 mod backlog;
 mod failed_writes;
 mod hold;
-mod idle_cuts;
+mod idleness;
 mod lag;
 mod restarts;
 mod slow_heals;

@@ -80,28 +80,6 @@ pub struct LinkFault {
 #[derive(Debug, Default)]
 pub struct LinkFaults(Mutex<Vec<Arc<LinkFault>>>);
 
-/// A cut that has held back no byte and no connection of the nodes.
-#[doc(hidden)]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum IdleCut {
-    /// The nodes used other links meanwhile, as when a cut parts two followers.
-    Missed,
-    /// The nodes used no link at all meanwhile.
-    Silent,
-}
-
-impl IdleCut {
-    /// Judges a cut by how much of the nodes' traffic it has `held` back, and by how much they have
-    /// `sent` over all links while it lasted. Any unit serves.
-    pub fn of(held: u64, sent: u64) -> Option<IdleCut> {
-        match (held, sent) {
-            (0, 0) => Some(IdleCut::Silent),
-            (0, _) => Some(IdleCut::Missed),
-            _ => None,
-        }
-    }
-}
-
 impl Effect {
     /// Combines two effects on a link: delays add up, and of everything else the worse holds.
     fn with(self, other: Effect) -> Effect {

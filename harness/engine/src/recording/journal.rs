@@ -123,10 +123,11 @@ impl<W: Write + Send> Journal<W> {
         self.end(record)
     }
 
-    /// Records that a cut has held nothing back, before its heal is recorded.
+    /// Records that a fault has hit nothing, before its heal is recorded.
     pub fn was_idle(&mut self, injection: u64) {
         if let Some(record) = self.open.get_mut(&injection) {
-            record.verified = false;
+            // An idle power loss has still killed its nodes, which may explain a finding.
+            record.verified = record.action.restarts();
             note(record, &Ok(Some("idle".to_owned())));
         }
     }

@@ -12,6 +12,7 @@ use crate::units::span;
 
 mod commits;
 mod idle_cuts;
+mod idle_losses;
 mod recount;
 mod shortcoming;
 
@@ -99,7 +100,7 @@ pub struct Misread {
 pub struct InjectionCounts {
     /// How many injections the plan has.
     pub planned: u64,
-    /// How many injections were seen in effect. An [idle](Trouble::Idle) cut is not among them.
+    /// How many injections were seen in effect. An [idle](Trouble::Idle) one is not among them.
     pub verified: u64,
     /// How many verified injections were verified as healed.
     pub healed: u64,
@@ -141,15 +142,15 @@ pub enum Trouble {
     /// The injection was never tried, because its node refuses to run on data that a fault has
     /// damaged. It counts as skipped, but does not break the run.
     NodeRefused,
-    /// The links were cut and healed, but the nodes sent nothing over them meanwhile. The cut
-    /// counts neither as verified nor as failed.
+    /// The fault hit nothing: the nodes sent nothing over the cut links, or had changed no file
+    /// before their power loss. It counts neither as verified nor as failed.
     Idle,
     /// The cut was [idle](Self::Idle), and although all nodes ran, they used no other link either.
     Silent,
 }
 
 impl Trouble {
-    /// Whether the injection was a cut that has held nothing back.
+    /// Whether the injection has hit nothing.
     #[doc(hidden)]
     pub fn is_idle(self) -> bool {
         matches!(self, Trouble::Idle | Trouble::Silent)
@@ -254,10 +255,21 @@ impl RunSummary {
         all
     }
 
-    /// The cuts that have held nothing back.
+    /// The faults that have hit nothing.
     #[doc(hidden)]
-    pub fn idle_cuts(&self) -> impl Iterator<Item = &InjectionTrouble> {
-        self.troubles.iter().filter(|cut| cut.trouble.is_idle())
+    pub fn idle_faults(&self) -> impl Iterator<Item = &InjectionTrouble> {
+        self.troubles.iter().filter(|fault| fault.trouble.is_idle())
+    }
+
+    /// The cuts that have held nothing back.
+    fn idle_cuts(&self) -> impl Iterator<Item = &InjectionTrouble> {
+        self.idle_faults().filter(|fault| !fault.kind.is_of_power())
+    }
+
+    /// The power losses that have only killed their nodes.
+    #[doc(hidden)]
+    pub fn idle_losses(&self) -> impl Iterator<Item = &InjectionTrouble> {
+        self.idle_faults().filter(|fault| fault.kind.is_of_power())
     }
 
     /// Why the run tested too little to mean anything; empty if it tested enough. A run with a

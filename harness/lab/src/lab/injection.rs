@@ -1,10 +1,10 @@
 //! The trait that pairs a fault with its heal.
 
 use testimony_engine::BoxFuture;
+use testimony_engine::fault::idleness::Idleness;
 pub(crate) use testimony_engine::journal::UNSUPPORTED;
 
 use super::verification::Seen;
-use crate::link::IdleCut;
 
 /// The reason why a fault of links cannot be verified.
 pub(crate) const ALL_CUT: &str = "cannot verify the fault: all its links are cut";
@@ -21,8 +21,8 @@ pub(crate) trait Injection: Send {
     /// out halfway, and again after it has failed itself.
     fn heal(&mut self) -> BoxFuture<'_, Seen>;
 
-    /// After the heal: whether the fault was a cut that has held nothing back.
-    fn idleness(&self) -> Option<IdleCut> {
+    /// After the heal: whether the fault has hit nothing.
+    fn idleness(&self) -> Option<Idleness> {
         None
     }
 

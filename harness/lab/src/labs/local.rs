@@ -22,6 +22,7 @@ use crate::lab::injection::Prepared;
 use crate::lab::sightings::Sighting;
 use crate::lab::{Lab, RunChannels};
 use crate::link::LinkFault;
+use crate::namespaces::disks::VolatileDisk;
 use crate::namespaces::netns::ClientThread;
 use crate::os::clock::Clock;
 use crate::os::process::Launcher;
@@ -168,11 +169,14 @@ impl Lab for LocalLab {
     fn set_up(&self) -> BoxFuture<'_, Result<(), String>> {
         Box::pin(async {
             self.local.target.set_up(&self.local.cluster).await?;
-            // Count all files as synced: few systems survive a power loss during installation.
-            self.local.nodes.names().try_for_each(|node| {
-                let settled = self.local.equipment.mark_all_synced(node);
-                settled.map_err(|error| format!("cannot follow the fsyncs of {node}: {error}"))
-            })
+            let equipment = &self.local.equipment;
+            for node in self.local.cluster.nodes.iter().map(|node| &node.name) {
+                // Count all files as synced: few systems survive a power loss during installation.
+                let settled = equipment.mark_all_synced(node);
+                settled.map_err(|error| format!("cannot follow the fsyncs of {node}: {error}"))?;
+                equipment.tell_disk(node, VolatileDisk::note_serving).await;
+            }
+            Ok(())
         })
     }
 

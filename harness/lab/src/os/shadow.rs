@@ -4,6 +4,7 @@
 //! no process and no clock, so any supervisor can drive it. It keeps its pages in memory. Where it
 //! is in doubt it keeps the newer state, because a kernel may write anything back at any time.
 
+mod activity;
 mod content;
 mod folder;
 mod folder_syncs;
@@ -15,6 +16,7 @@ mod synced_writes;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use activity::FolderActivity;
 pub use folder::Loss;
 pub(crate) use folder::{FileEffect, Shadow};
 pub use image::Image;

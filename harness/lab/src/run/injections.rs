@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use testimony_engine::fault::idleness::Idleness;
 use testimony_engine::{Action, BoxFuture, NodeName};
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, sleep};
@@ -15,7 +16,6 @@ use super::own_test::faults;
 use crate::lab::Lab;
 use crate::lab::injection::{Injection, Prepared};
 use crate::lab::verification::{Seen, too_late};
-use crate::link::IdleCut;
 use restarts::WithRestarts;
 
 type Table = BTreeMap<u64, Arc<AsyncMutex<Box<dyn Injection>>>>;
@@ -27,8 +27,8 @@ pub(crate) struct Injections {
     /// How long an injection or a heal may take.
     pub(crate) timeout: Duration,
     active: Arc<Mutex<Table>>,
-    /// The healed cuts that have held nothing back, until the run takes note of them.
-    idle_cuts: Arc<Mutex<BTreeMap<u64, IdleCut>>>,
+    /// The healed faults that have hit nothing, until the run takes note of them.
+    idle_faults: Arc<Mutex<BTreeMap<u64, Idleness>>>,
     /// The context for the faults that the user defines in the scenario, which work alike in every
     /// lab.
     declared: Option<Arc<TestContext>>,
@@ -40,7 +40,7 @@ impl Injections {
             lab,
             timeout,
             active: Arc::default(),
-            idle_cuts: Arc::default(),
+            idle_faults: Arc::default(),
             declared: None,
         }
     }
@@ -110,14 +110,14 @@ impl Injections {
         let note = self.limited("heal", Box::pin(attempts)).await?;
         self.active().remove(&id);
         if let Some(idle) = injection.idleness() {
-            locked(&self.idle_cuts).insert(id, idle);
+            locked(&self.idle_faults).insert(id, idle);
         }
         Ok(note)
     }
 
-    /// Says once whether a healed injection was a cut that has held nothing back.
-    pub(crate) fn take_idleness(&self, id: u64) -> Option<IdleCut> {
-        locked(&self.idle_cuts).remove(&id)
+    /// Says once whether a healed injection has hit nothing.
+    pub(crate) fn take_idleness(&self, id: u64) -> Option<Idleness> {
+        locked(&self.idle_faults).remove(&id)
     }
 
     /// Heals the faults that would outlive the run. Returns what is left for the user to do.

@@ -549,7 +549,7 @@ impl RunLoop {
             }
             FaultReport::Healed(injection, seen) => {
                 if let Some(idle) = self.injections.take_idleness(injection)
-                    && self.conductor.note_idle_cut(injection, idle)
+                    && self.conductor.note_idle_fault(injection, idle)
                 {
                     self.journal.was_idle(injection);
                 }

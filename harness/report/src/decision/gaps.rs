@@ -219,6 +219,7 @@ fn unmet_requirement(shortcoming: &Shortcoming, evidence: &Evidence<'_>) -> Proo
         Shortcoming::NoFaultTookEffect { .. }
         | Shortcoming::FewFaultsTookEffect { .. }
         | Shortcoming::IdleCuts { .. }
+        | Shortcoming::IdleLosses { .. }
         | Shortcoming::FaultsOutOfTime { .. } => Proof::Faults,
         Shortcoming::Interrupted { .. } | Shortcoming::Unfinished => Proof::Recording,
         Shortcoming::HealFailed { .. } if evidence.was_cut_off() => Proof::Recording,
@@ -242,6 +243,7 @@ fn requirement_state(shortcoming: &Shortcoming, evidence: &Evidence<'_>) -> Proo
         | Shortcoming::NoFaultTookEffect { .. }
         | Shortcoming::FewFaultsTookEffect { .. }
         | Shortcoming::IdleCuts { .. }
+        | Shortcoming::IdleLosses { .. }
         | Shortcoming::FaultsOutOfTime { .. }
         | Shortcoming::Interrupted { .. } => ProofState::Thin,
 

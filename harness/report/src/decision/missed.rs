@@ -46,8 +46,8 @@ fn lacks_faults_before(finding: &Finding, evidence: &Evidence<'_>) -> bool {
     if let Some(seen) = evidence.observations() {
         tries.retain(|record| !seen.absences.contains(&record.injection));
     }
-    for cut in evidence.summary.idle_cuts() {
-        tries.retain(|record| record.injection != cut.injection);
+    for idle in evidence.summary.idle_faults() {
+        tries.retain(|record| record.injection != idle.injection);
     }
     // A finding about the whole run, such as a low availability, has no time.
     if finding.time.0 > 0 {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testimony_core::Model;
 
-use super::{Recovery, RunSummary, Trouble, commits, idle_cuts};
+use super::{Recovery, RunSummary, Trouble, commits, idle_cuts, idle_losses};
 use crate::plan::{Plan, RunSpec, Script};
 use crate::units::number::counted;
 use crate::units::span;
@@ -130,6 +130,11 @@ pub enum Shortcoming {
         /// What to change, in words.
         advice: String,
     },
+    /// The run's only faults were power losses of nodes that had changed none of their files.
+    IdleLosses {
+        /// The number of power losses.
+        count: u64,
+    },
 }
 
 /// Lists the reasons why a run tested too little to count as a pass. `plan` matters only if it
@@ -151,6 +156,7 @@ pub(super) fn find_all(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortco
     found.extend(check_misread_answers(summary));
     found.extend(check_workload(summary, plan));
     found.extend(idle_cuts::check(summary, plan));
+    found.extend(idle_losses::check(summary));
     found.extend(check_faults(summary));
     found.extend(check_recovery_and_final_reads(summary));
     found
@@ -298,8 +304,8 @@ fn check_faults(summary: &RunSummary) -> Vec<Shortcoming> {
     let mut found = Vec::new();
     found.extend(check_time_for_faults(summary));
 
-    // An idle cut has neither tested nor failed.
-    let left_aside = count_skipped_faults(summary) + summary.idle_cuts().count() as u64;
+    // An idle fault has neither tested nor failed.
+    let left_aside = count_skipped_faults(summary) + summary.idle_faults().count() as u64;
     let attempted = totals.planned.saturating_sub(left_aside);
     if attempted > 0 && totals.verified == 0 {
         found.push(Shortcoming::NoFaultTookEffect { planned: attempted });
@@ -430,6 +436,7 @@ impl fmt::Display for Shortcoming {
             Shortcoming::IdleCuts { count, advice } => {
                 f.write_str(&idle_cuts::describe(*count, advice))
             }
+            Shortcoming::IdleLosses { count } => f.write_str(&idle_losses::describe(*count)),
             Shortcoming::HealFailed { count } => f.write_str(&describe_not_healed(*count)),
             Shortcoming::NotRecovered { silent } => f.write_str(&describe_not_recovered(silent)),
             Shortcoming::FinalReadsMissing { keys, missing } => {

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use testimony_engine::fault::idleness::Idleness;
 use testimony_engine::{BoxFuture, Link};
 use tokio::time::sleep;
 
 use super::network::{PASS_DEADLINE, PacketLinks, PacketNetwork};
 use crate::lab::injection::Injection;
 use crate::lab::verification::{Seen, error_text, prefix_error};
-use crate::link::{IdleCut, LinkFault};
+use crate::link::LinkFault;
 use crate::namespaces::netns::LinkCounts;
 
 /// How often the network is asked what it has dropped.
@@ -22,7 +23,7 @@ pub(super) struct PacketCut<N> {
     fault: Arc<LinkFault>,
     /// Each link's counts of dropped and passed packets when the cut began.
     counts_at_cut: Option<LinkCounts>,
-    idleness: Option<IdleCut>,
+    idleness: Option<Idleness>,
 }
 
 impl<N> PacketCut<N> {
@@ -75,7 +76,7 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
                 let lost = links.iter().map(|link| now.dropped_since(&since, link));
                 let lost: u64 = lost.sum();
                 let sent = now.passed.keys().map(|link| now.passed_since(&since, link));
-                self.idleness = IdleCut::of(lost, sent.sum());
+                self.idleness = Idleness::of_cut(lost, sent.sum());
                 seen = check_nothing_passed(&since, &now, links)
                     .map(|()| Some(format!("{lost} of the nodes' packets had been dropped")));
             }
@@ -84,7 +85,7 @@ impl<N: PacketNetwork> Injection for PacketCut<N> {
         })
     }
 
-    fn idleness(&self) -> Option<IdleCut> {
+    fn idleness(&self) -> Option<Idleness> {
         self.idleness
     }
 }

@@ -12,6 +12,7 @@ use testimony_engine::labs::Capability;
 use testimony_engine::power::RuleEffect;
 use testimony_engine::trigger::{CallPattern, EventPattern, NodeEvent};
 use testimony_engine::{DiskRule, FaultKind, NodeName, RunSpec};
+use tokio::task::spawn_blocking;
 
 use crate::lab::events::EventSink;
 use crate::namespaces::disks::{SmallDisk, Supervisor, VolatileDisk};
@@ -167,6 +168,24 @@ impl Equipment {
             .get(node)
             .and_then(|supervisor| supervisor.disk());
         disk.map_or(Ok(()), VolatileDisk::settle)
+    }
+
+    /// Tells a node's disk that the node serves or has ended, if the node can lose power. The disk
+    /// then reads the node's folder.
+    pub(crate) async fn tell_disk(
+        &self,
+        node: &NodeName,
+        note: fn(&VolatileDisk) -> io::Result<()>,
+    ) {
+        let supervisor = self.supervisors.get(node).cloned();
+        let Some(supervisor) = supervisor.filter(|supervisor| supervisor.disk().is_some()) else {
+            return;
+        };
+        let noted = spawn_blocking(move || supervisor.disk().map_or(Ok(()), note)).await;
+        // A start must not fail of this. The next power loss reads the folder too, and reports it.
+        if let Ok(Err(error)) = noted {
+            tracing::warn!(%node, %error, "cannot see whether the node writes to its data folder");
+        }
     }
 
     /// Unmounts the disks, when no node runs any more. What is on them is left in the folders if

@@ -11,13 +11,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_engine::fault::idleness::Idleness;
 use testimony_engine::{Link, NodeName};
 use tokio::time::{Instant, sleep};
 
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
 use crate::lab::verification::error_text;
-use crate::link::{IdleCut, LinkFault};
+use crate::link::LinkFault;
 use crate::namespaces::netns::ClientThread;
 
 const UNUSED: &str = "no node has connected to another over the links of this lab, so the fault \
@@ -81,13 +82,13 @@ struct CutCounts {
 struct CutWatch {
     /// The counts from just before the cut, so that bytes which are under way count as held.
     before: Option<CutCounts>,
-    idleness: Option<IdleCut>,
+    idleness: Option<Idleness>,
 }
 
 impl CutWatch {
     fn end(&mut self, now: CutCounts) {
         if let Some(before) = self.before.take() {
-            self.idleness = IdleCut::of(now.held - before.held, now.sent - before.sent);
+            self.idleness = Idleness::of_cut(now.held - before.held, now.sent - before.sent);
         }
     }
 }

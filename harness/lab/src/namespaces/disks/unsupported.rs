@@ -63,16 +63,24 @@ impl VolatileDisk {
         match self.0 {}
     }
 
+    pub(crate) fn note_serving(&self) -> io::Result<()> {
+        match self.0 {}
+    }
+
+    pub(crate) fn note_ended(&self) -> io::Result<()> {
+        match self.0 {}
+    }
+
+    pub(crate) fn take_written(&self) -> io::Result<bool> {
+        match self.0 {}
+    }
+
     pub(crate) fn last_sync(&self) -> Option<Instant> {
         match self.0 {}
     }
 }
 
 impl Image {
-    pub(crate) fn has_files(&self) -> bool {
-        match self.0 {}
-    }
-
     pub(crate) fn write_to(&self, _: &Path) -> io::Result<()> {
         match self.0 {}
     }

@@ -1,8 +1,8 @@
 //! A node's folder that forgets unsynced data at a power loss.
 
 use std::io;
-use std::path::Path;
-use std::sync::{Mutex, MutexGuard};
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use testimony_engine::power::RuleEffect;
@@ -13,12 +13,17 @@ use super::caller::Caller;
 use super::notices;
 use crate::os::kernel::{Decision, StoppedCall};
 use crate::os::open_files;
-use crate::os::shadow::{FileEffect, Loss, Shadow};
+use crate::os::shadow::{FileEffect, FolderActivity, Loss, Shadow};
 
 /// A data folder, with a model of the part that would survive a power loss. A
 /// [`Supervisor`](super::Supervisor) reports the syncs.
 #[derive(Debug)]
-pub struct VolatileDisk(Mutex<State>);
+pub struct VolatileDisk {
+    folder: PathBuf,
+    state: Mutex<State>,
+    /// It has a lock of its own, so that the node's calls do not wait while its folder is read.
+    activity: Mutex<FolderActivity>,
+}
 
 #[derive(Debug)]
 struct State {
@@ -41,10 +46,14 @@ impl VolatileDisk {
     pub(crate) fn with_rules(folder: &Path, rules: DiskRules) -> io::Result<Self> {
         open_files::raise_limit()?;
         let shadow = Ok(Shadow::read(folder, rules)?);
-        Ok(VolatileDisk(Mutex::new(State {
-            shadow,
-            last_sync: None,
-        })))
+        Ok(VolatileDisk {
+            folder: folder.to_owned(),
+            state: Mutex::new(State {
+                shadow,
+                last_sync: None,
+            }),
+            activity: Mutex::default(),
+        })
     }
 
     /// Counts the folder's present state as synced.
@@ -71,6 +80,24 @@ impl VolatileDisk {
     /// If the folder cannot be written. No node may start from it then.
     pub fn put_back(&self, loss: &Loss) -> io::Result<()> {
         self.state().with(|shadow| shadow.put_back(loss))
+    }
+
+    /// Notes that the node answers, so that its changes to the folder count from now on.
+    pub(crate) fn note_serving(&self) -> io::Result<()> {
+        self.activity().note_serving(&self.folder)
+    }
+
+    /// Notes that the node's processes have ended, so that its next start does not count.
+    pub(crate) fn note_ended(&self) -> io::Result<()> {
+        self.activity().note_ended(&self.folder)
+    }
+
+    /// Whether the node has changed the folder while it served, since this was last asked. Its
+    /// processes must be gone.
+    pub(crate) fn take_written(&self) -> io::Result<bool> {
+        self.note_ended()?;
+        let activity = std::mem::take(&mut *self.activity());
+        Ok(matches!(activity, FolderActivity::Written))
     }
 
     pub(crate) fn last_sync(&self) -> Option<Instant> {
@@ -136,8 +163,12 @@ impl VolatileDisk {
         let _ = self.state().with(|shadow| shadow.age(time));
     }
 
+    fn activity(&self) -> MutexGuard<'_, FolderActivity> {
+        self.activity.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(|poisoned| {
+        self.state.lock().unwrap_or_else(|poisoned| {
             let mut state = poisoned.into_inner();
             state.shadow = Err("the tracking of unsynced data has panicked".to_owned());
             state

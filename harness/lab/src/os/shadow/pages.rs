@@ -29,7 +29,7 @@ pub(super) struct ChangedPage {
 }
 
 /// The bytes of a file. Its last page is padded with zeros.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Pages {
     size: u64,
     pages: BTreeMap<u64, Arc<[u8]>>,

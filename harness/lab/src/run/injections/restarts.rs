@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use testimony_engine::fault::idleness::Idleness;
 use testimony_engine::{Action, BoxFuture, NodeName};
 
 use crate::lab::Lab;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::Seen;
-use crate::link::IdleCut;
 
 /// A heal may be cut off at any point and called again, so this keeps what is left to do.
 pub(super) struct WithRestarts {
@@ -18,7 +18,7 @@ pub(super) struct WithRestarts {
     unhealed: Option<Box<dyn Injection>>,
     nodes: Vec<NodeName>,
     notes: Vec<String>,
-    idleness: Option<IdleCut>,
+    idleness: Option<Idleness>,
 }
 
 impl WithRestarts {
@@ -74,7 +74,7 @@ impl Injection for WithRestarts {
         Box::pin(self.heal_and_restart())
     }
 
-    fn idleness(&self) -> Option<IdleCut> {
+    fn idleness(&self) -> Option<Idleness> {
         self.idleness
     }
 

@@ -21,7 +21,7 @@ impl RunFacts<'_> {
         let counted = [
             (all.verified, "verified"),
             (all.healed, "healed"),
-            (self.summary.idle_cuts().count() as u64, "idle"),
+            (self.summary.idle_faults().count() as u64, "idle"),
             (all.skipped, "skipped"),
             (all.failed, "without effect"),
             (all.heal_failed, "not healed"),
@@ -110,11 +110,11 @@ fn describe_fault(fault: &InjectionRecord, from: u64, to: u64, run: &RunFacts<'_
     let start = time_format.say(from);
     let end = time_format.say(to);
 
-    let mut idle_cuts = run.summary.idle_cuts();
-    let when = if fault.verified {
-        format!("{start} to {end} s")
-    } else if idle_cuts.any(|cut| cut.injection == fault.injection) {
+    let mut idle_faults = run.summary.idle_faults();
+    let when = if idle_faults.any(|idle| idle.injection == fault.injection) {
         format!("{start} to {end} s, idle")
+    } else if fault.verified {
+        format!("{start} to {end} s")
     } else {
         format!("requested at {start} s, not verified")
     };

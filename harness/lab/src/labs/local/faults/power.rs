@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Serialize;
+use testimony_engine::fault::idleness::Idleness;
 use testimony_engine::power::Outage;
 use testimony_engine::{BoxFuture, Chance, Nanos, NodeName, Plan};
 use tokio::sync::OwnedMutexGuard;
@@ -46,6 +47,8 @@ struct LatestLoss {
     injection: u64,
     loss: Loss,
     stage: PowerStage,
+    /// Whether the node had changed its folder while it served, since the loss before.
+    was_writing: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -73,6 +76,12 @@ impl Injection for PowerLoss {
 
     fn heal(&mut self) -> BoxFuture<'_, Seen> {
         Box::pin(all(&self.nodes, |node| self.power.restore(node)))
+    }
+
+    fn idleness(&self) -> Option<Idleness> {
+        let latest = self.power.latest_losses();
+        let mut losses = self.nodes.iter().filter_map(|node| latest.get(node));
+        (!losses.any(|loss| loss.was_writing)).then_some(Idleness::Unwritten)
     }
 }
 
@@ -106,7 +115,7 @@ impl Power {
         }
         let results = join_all(shutdowns).await;
         let outages = results.into_iter().collect::<Result<Vec<_>, _>>()?;
-        self.describe_outages(&outages)
+        Ok(Some(Outage::in_words(&outages)))
     }
 
     /// Makes every sync of these nodes block, until [`Self::restore`] lets them through again.
@@ -227,6 +236,7 @@ impl Power {
 
         // Forget the node's previous power loss, because this one replaces it.
         self.latest_losses().remove(node);
+        let was_writing = disk.take_written()?;
 
         // Compute what the folder holds after the loss, without changing it yet. The choice of
         // pages is seeded, so that it can be reproduced.
@@ -245,42 +255,21 @@ impl Power {
         // Write that state into the folder. Remember a failure too, so that no node starts on
         // half-written data.
         let write_result = disk.put_back(&crash_state);
-        self.remember_loss(fault_id, node, crash_state, &write_result);
-        write_result?;
-
-        self.record(Outage::FILE, &report)?;
-        Ok(report)
-    }
-
-    /// Stores a node's latest power loss, and whether its folder could be rewritten to match.
-    fn remember_loss(
-        &self,
-        fault_id: u64,
-        node: &NodeName,
-        loss: Loss,
-        write_result: &io::Result<()>,
-    ) {
         let stage = match write_result {
             Ok(()) => PowerStage::Off,
             Err(_) => PowerStage::Damaged,
         };
         let latest = LatestLoss {
             injection: fault_id,
-            loss,
+            loss: crash_state,
             stage,
+            was_writing,
         };
         self.latest_losses().insert(node.clone(), latest);
-    }
+        write_result?;
 
-    /// Describes the outages. Fails if all folders were empty, since the loss was then only a kill.
-    fn describe_outages(&self, outages: &[Outage]) -> Seen {
-        let latest = self.latest_losses();
-        let mut losses = outages.iter().filter_map(|outage| latest.get(&outage.node));
-        if !losses.any(|latest| latest.loss.before.has_files()) {
-            let text = "the data folders are empty: have the nodes keep their files in `{data}`";
-            return Err(text.to_owned());
-        }
-        Ok(Some(Outage::in_words(outages)))
+        self.record(Outage::FILE, &report)?;
+        Ok(report)
     }
 
     fn record(&self, file: &str, record: &impl Serialize) -> io::Result<()> {

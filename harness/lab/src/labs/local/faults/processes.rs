@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use crate::lab::injection::Injection;
 use crate::lab::verification::{Seen, all, over_if_ended, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
+use crate::namespaces::disks::VolatileDisk;
 
 /// How often a node is asked whether it is back.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -189,6 +190,9 @@ impl LocalCluster {
     /// may exit instead.
     pub(crate) async fn restart(&self, node: &NodeName) -> Result<(), String> {
         if !self.nodes.is_running(node) {
+            self.equipment
+                .tell_disk(node, VolatileDisk::note_ended)
+                .await;
             if let Some(programs) = self.target.restart(&self.cluster, node) {
                 self.nodes
                     .replace(node, programs)
@@ -198,7 +202,11 @@ impl LocalCluster {
         }
         let is_back = async {
             self.apply_skew(node).await?;
-            self.answers(node).await
+            self.answers(node).await?;
+            self.equipment
+                .tell_disk(node, VolatileDisk::note_serving)
+                .await;
+            Ok(())
         };
         match is_back.await {
             Err(_) if self.nodes.has_refused(node) => Ok(()),

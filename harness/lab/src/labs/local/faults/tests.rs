@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tempfile::TempDir;
+use testimony_engine::fault::idleness::Idleness;
 use testimony_engine::{Draft, Link, NodeName, Plan, RunSpec};
 use tokio::sync::mpsc;
 
@@ -14,7 +15,7 @@ use crate::lab::death::Death;
 use crate::lab::verification::Seen;
 use crate::labs::local::LocalLab;
 use crate::labs::local::network::proxies::Proxies;
-use crate::link::{IdleCut, Links, Shape};
+use crate::link::{Links, Shape};
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::run::injections::Injections;
@@ -152,7 +153,7 @@ async fn links_that_no_node_uses_cannot_be_slowed_and_their_cut_is_idle() {
     };
     scene.inject(&cut).await.unwrap();
     scene.faults.heal(1).await.unwrap();
-    assert_eq!(scene.faults.take_idleness(1), Some(IdleCut::Silent));
+    assert_eq!(scene.faults.take_idleness(1), Some(Idleness::Silent));
 
     let refused = scene.inject(&slow("n1>n2", 50)).await.unwrap_err();
     assert!(refused.contains("{peers}"), "{refused}");

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
 use testimony_box::inside::{self, Conditions, Count, Host, Route, Traffic};
+use testimony_engine::fault::idleness::Idleness;
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{BoxFuture, Link, NodeName};
 use tokio::io::{AsyncBufReadExt, BufReader};
@@ -17,7 +18,7 @@ use super::{CutCounts, CutWatch, Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared};
 use crate::lab::verification::{Seen, error_text};
-use crate::link::{Effect, IdleCut, LinkFault, LinkFaults};
+use crate::link::{Effect, LinkFault, LinkFaults};
 use crate::namespaces::netns::ClientThread;
 use crate::os::process::path_of_host;
 use crate::recording::messages::Messages;
@@ -215,7 +216,7 @@ impl Injection for Disturbance {
         })
     }
 
-    fn idleness(&self) -> Option<IdleCut> {
+    fn idleness(&self) -> Option<Idleness> {
         self.watch.idleness
     }
 }
