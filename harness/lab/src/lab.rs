@@ -119,6 +119,11 @@ pub(crate) trait Lab: Send + Sync {
         None
     }
 
+    /// Whether the lab knows that no node has sent anything to another over its links.
+    fn has_unused_links(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { false })
+    }
+
     /// Whether the lab will investigate this node's death. Further faults would hide its cause.
     fn investigates(&self, _node: &NodeName) -> bool {
         false

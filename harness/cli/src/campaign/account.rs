@@ -182,6 +182,9 @@ impl Account {
         if let (Some(own), Some(theirs)) = (&mut self.debts, &other.debts) {
             own.add(theirs);
         }
+        if let (Some(own), Some(theirs)) = (&mut self.hunt, &other.hunt) {
+            own.add_controls(theirs);
+        }
         self.kinds.adopt_findings(&other.kinds);
         self.warnings.add_all(&other.warnings);
         self.panics.extend(other.panics.clone());

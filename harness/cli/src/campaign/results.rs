@@ -1,5 +1,6 @@
 //! The ledger of many runs: an account for each shard, and the outcome that they come to.
 
+pub(crate) mod controls;
 mod counting;
 mod file;
 mod known;
@@ -180,6 +181,7 @@ impl Results {
         Ruling::of(RunCounts {
             passed: self.count(RunOutcome::Pass),
             violations: self.count(RunOutcome::Violation),
+            failed_controls: self.failed_controls().len() as u64,
             undecided: self.count(RunOutcome::Undecided),
             open,
             thin: self.decisive_of(thin),
@@ -197,7 +199,7 @@ impl Results {
 
     /// Lists the reasons why these results are incomplete, such as an absent or unfinished shard.
     pub(crate) fn missing(&self) -> Vec<String> {
-        [self.missing_runs(), self.gaps()].concat()
+        [self.failed_controls(), self.missing_runs(), self.gaps()].concat()
     }
 
     /// The first reason why runs or coverage are missing. Results are complete in spite of a debt.

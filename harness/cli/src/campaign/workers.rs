@@ -45,6 +45,8 @@ pub(crate) struct Workers<'a> {
     jobs: usize,
     /// Whether each run has a process of its own.
     uses_processes: bool,
+    /// Whether the warnings of those processes are printed.
+    shows_warnings: bool,
     /// The numbers of the jobs that have no run at the moment.
     idle: Mutex<Vec<usize>>,
 }
@@ -135,6 +137,7 @@ impl<'a> Workers<'a> {
             earlier,
             jobs,
             uses_processes: jobs > 1 && program::is_running(),
+            shows_warnings: true,
             idle: Mutex::new(Vec::from_iter(0..jobs)),
         }
     }
@@ -150,6 +153,12 @@ impl<'a> Workers<'a> {
             uses_processes: program::is_running(),
             ..Workers::new(runner, earlier, jobs)
         }
+    }
+
+    /// The same workers, for runs whose symptoms say nothing about the system.
+    pub(crate) fn without_warnings(mut self) -> Self {
+        self.shows_warnings = false;
+        self
     }
 
     /// Runs a plan and judges it. A run that breaks off is a result, too.
@@ -217,7 +226,9 @@ impl<'a> Workers<'a> {
         let mut progress = activity::WatchedFile::on(&folder.join(ACTIVITY));
         let mut has_stood_still = false;
         let status = wait_for(command.spawn()?, stop_request, &mut || {
-            print_new_warnings(&mut warnings);
+            if self.shows_warnings {
+                print_new_warnings(&mut warnings);
+            }
             let is_still = progress.measure_standstill() >= STANDSTILL_SECONDS;
             has_stood_still |= is_still && stop_request() >= StopRequest::EndAtOnce;
         })?;

@@ -193,7 +193,7 @@ impl Hunter {
             facts.processor_seconds = cost.processor_seconds(setup);
             facts.trials = runs.trials().clone();
             facts.is_out_of_time = runs.is_past_deadline();
-            let mut dropped = runs.dropped();
+            let mut dropped = runs.given_up();
             dropped.retain(|kind| !kind.is_of_power() || setup.hunt.fault_kinds().contains(kind));
             facts.dropped = dropped.iter().map(ToString::to_string).collect();
             facts.refused_calls = runs.refused_calls.take().into_iter().flatten().collect();

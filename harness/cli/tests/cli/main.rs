@@ -19,6 +19,7 @@ mod check_inputs;
 mod check_output;
 mod check_readings;
 mod compose;
+mod controls;
 mod debts;
 mod decision;
 mod declarations;

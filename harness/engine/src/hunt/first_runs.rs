@@ -1,5 +1,7 @@
 //! The brief runs that come before the seeds of a hunt.
 
+pub(super) mod controls;
+
 use std::time::Duration;
 
 use super::{Hunt, failover};

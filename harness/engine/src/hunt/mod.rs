@@ -41,6 +41,8 @@ use settings::debts::Wishes;
 pub use crate::recording::log_kinds::LogKinds;
 pub use crate::recording::served::Served;
 pub use failover::failover_in;
+#[doc(hidden)]
+pub use first_runs::controls::{Control, ControlOutcome, ControlRecording};
 pub use load::pace_in;
 #[doc(hidden)]
 pub use recipe::Length;
@@ -310,8 +312,15 @@ impl Hunt {
         kinds: &BTreeSet<FaultKind>,
     ) -> Result<Draft, PlanError> {
         let mut hunt = self.clone();
-        hunt.repertoire.remove(kinds);
+        hunt.leave_out(kinds);
         hunt.draft(seed)
+    }
+
+    /// Draws no further faults of these `kinds`, unless the hunt has no others.
+    #[doc(hidden)]
+    pub fn leave_out(&mut self, kinds: &BTreeSet<FaultKind>) {
+        self.repertoire.remove(kinds);
+        self.wishes.leave_out(kinds);
     }
 
     /// The cluster sizes to draw from. One that is listed twice is twice as likely.

@@ -66,6 +66,9 @@ pub struct Observations {
     /// Whether the run probed the nodes although its plan lists every call.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_unlisted_probes: bool,
+    /// Whether no fault took effect, and no node sent anything to another over the lab's links.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_unused_links: bool,
     /// What the run could not look at.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unchecked: BTreeSet<Unchecked>,

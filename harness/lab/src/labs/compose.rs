@@ -311,14 +311,21 @@ impl Lab for ComposeLab {
         }
     }
 
+    fn has_unused_links(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async {
+            let Some(links) = self.containers.context.links.get() else {
+                return false;
+            };
+            timeout(COUNT_PATIENCE, links.net.carried_only_probes()).await == Ok(true)
+        })
+    }
+
     fn stop(&self) -> BoxFuture<'_, Vec<String>> {
         self.host.destroy();
         let context = &self.containers.context;
         Box::pin(async {
             let mut remarks = Vec::new();
-            if let Some(links) = context.links.get()
-                && timeout(COUNT_PATIENCE, links.net.carried_only_probes()).await == Ok(true)
-            {
+            if self.has_unused_links().await {
                 remarks.push(faults::LINKS_UNUSED.to_owned());
             }
             let commands = Arc::clone(&context.commands);

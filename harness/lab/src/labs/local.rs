@@ -306,6 +306,10 @@ impl Lab for LocalLab {
         )
     }
 
+    fn has_unused_links(&self) -> BoxFuture<'_, bool> {
+        self.local.network.has_unused_links()
+    }
+
     fn release_disks(&self, keep_data: bool) {
         self.local.equipment.put_away(keep_data);
     }

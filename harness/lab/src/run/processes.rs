@@ -128,6 +128,11 @@ impl Processes {
         while self.tasks.try_join_next().is_some() {}
     }
 
+    /// Gives each process a new client for its next call. Calls that are open run to their ends.
+    pub(crate) fn renew_clients(&mut self) {
+        self.call_senders.clear();
+    }
+
     /// Waits for the dequeues that have timed out and may still be answered.
     pub(crate) async fn await_late_answers(&self) {
         if let Some(overdue_dequeues) = &self.overdue_dequeues {

@@ -540,6 +540,11 @@ impl RunLoop {
 
         let signal = match work {
             FaultReport::Injected(injection, seen) => {
+                // ZooKeeper, for one, refuses a client that has seen more than the server has.
+                let mut in_effect = self.conductor.in_effect();
+                if in_effect.any(|(.., action)| matches!(action, Action::Wipe { .. })) {
+                    self.processes.renew_clients();
+                }
                 let written = self.journal.injected(injection, &seen);
                 written.map_err(LabError::write(&self.journal_path))?;
                 match seen {

@@ -395,7 +395,10 @@ impl Target for OwnTarget {
 
     fn form<'a>(&'a self, cluster: &'a Cluster) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            if let (Some(client), Some(plan)) = (&self.system.client, &self.plan) {
+            // A cluster that is formed anew keeps its client programs.
+            if let (Some(client), Some(plan), []) =
+                (&self.system.client, &self.plan, self.sessions())
+            {
                 self.start_clients(client, plan).await?;
             }
             self.run(&|setup| self.layout(cluster).bootstrap_and_join_steps(setup))

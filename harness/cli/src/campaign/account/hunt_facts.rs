@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use testimony_engine::hunt::{Control, ControlOutcome};
 
 use super::trials::Trials;
 
@@ -22,6 +23,9 @@ pub(crate) struct HuntFacts {
     pub(crate) failover: String,
     /// Present if the scenario names a leader, and no node replaced one that a fault had deposed.
     pub(crate) no_failover: Option<NoFailover>,
+    /// What has come of each control, which shows whether a group of faults reaches the system.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) controls: BTreeMap<Control, ControlOutcome>,
     /// For each stronger lab that the hunt could not use, a sentence with the reason, the lost
     /// coverage and the remedy.
     pub(crate) weaker_lab: Vec<String>,
@@ -101,6 +105,7 @@ impl HuntFacts {
             self.no_failover.clone_from(&other.no_failover);
             self.failover.clone_from(&other.failover);
         }
+        self.add_controls(other);
         for sentence in &other.weaker_lab {
             if !self.weaker_lab.contains(sentence) {
                 self.weaker_lab.push(sentence.clone());
@@ -121,6 +126,15 @@ impl HuntFacts {
             (Some(own), Some(theirs)) => Some(own + theirs),
             _ => None,
         };
+    }
+
+    /// Merges the controls of another shard, or of another attempt at this one.
+    pub(crate) fn add_controls(&mut self, other: &HuntFacts) {
+        for (control, theirs) in &other.controls {
+            if self.controls.get(control).is_none_or(|own| own < theirs) {
+                self.controls.insert(*control, theirs.clone());
+            }
+        }
     }
 
     pub(crate) fn commit(&self) -> Option<String> {

@@ -15,6 +15,8 @@ pub(crate) struct RunCounts {
     /// The seeds that passed.
     pub(crate) passed: u64,
     pub(crate) violations: u64,
+    /// How many controls have shown that faults do not reach the system.
+    pub(crate) failed_controls: u64,
     pub(crate) undecided: u64,
     /// How many broken runs had an unexplained symptom. Any of them prevents a pass.
     pub(crate) open: u64,
@@ -34,6 +36,8 @@ pub(crate) struct RunCounts {
 pub(crate) enum Ruling {
     Pass,
     Violation,
+    /// Some of the faults do not reach the system.
+    Bypassed,
     /// A run is undecided.
     Undecided,
     /// A run had an unexplained symptom, which may hide a bug.
@@ -53,6 +57,8 @@ impl Ruling {
     pub(crate) fn of(runs: RunCounts) -> Self {
         if runs.violations > 0 {
             Ruling::Violation
+        } else if runs.failed_controls > 0 {
+            Ruling::Bypassed
         } else if runs.undecided > 0 {
             Ruling::Undecided
         } else if runs.open > 0 {
@@ -75,7 +81,9 @@ impl Ruling {
             Ruling::Pass => RunOutcome::Pass,
             Ruling::Violation => RunOutcome::Violation,
             Ruling::Undecided | Ruling::Short => RunOutcome::Undecided,
-            Ruling::Open | Ruling::Incomplete | Ruling::Thin | Ruling::Owing => RunOutcome::Broken,
+            Ruling::Bypassed | Ruling::Open | Ruling::Incomplete | Ruling::Thin | Ruling::Owing => {
+                RunOutcome::Broken
+            }
         }
     }
 }

@@ -45,6 +45,7 @@ fn ruling(counts: &str) -> String {
     let ruling = Ruling::of(RunCounts {
         passed: count("passed"),
         violations: count("violations"),
+        failed_controls: count("failed_controls"),
         undecided: count("undecided"),
         open: count("open"),
         thin: count("thin"),

@@ -39,7 +39,9 @@ impl Results {
             return Vec::new();
         }
         if let Some(debts) = self.debts() {
-            return debts.unpaid().cloned().collect();
+            let mut unpaid = Vec::from_iter(debts.unpaid().cloned());
+            unpaid.retain(|debt| !matches!(debt, Debt::Fault(kind) if self.leaves_out(*kind)));
+            return unpaid;
         }
 
         // An older release has recorded only whether its seeds had faults.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde::Serialize;
+use testimony_engine::hunt::{Control, ControlOutcome};
 use testimony_engine::trigger::RareCounts;
 use testimony_report::RunOutcome;
 
@@ -120,6 +121,10 @@ struct HuntJson<'a> {
     commit: Option<String>,
     /// The outcome of each first run.
     first_runs: BTreeMap<FirstRun, RunOutcome>,
+    /// The controls `cut` and `wipe`, if the hunt made any. Each has the `outcome` `held`, or else
+    /// `failed`, `left-out` or `unchecked` with its `why`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    controls: &'a BTreeMap<Control, ControlOutcome>,
     /// The seeds that `--for` cut short before they had a symptom.
     unfinished: BTreeSet<u64>,
     /// The time to replace a leader, which the faults were timed for.
@@ -420,6 +425,7 @@ impl<'a> HuntJson<'a> {
             unfinished: results.unfinished(),
             // The outcomes of the first runs, which precede the random ones.
             first_runs: results.first_runs(),
+            controls: &metadata.controls,
 
             // What the runs exercised.
             workloads: &totals.workloads,

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use testimony_engine::FaultKind;
+use testimony_engine::hunt::ControlOutcome;
 use testimony_report::campaign::ShardEntry;
 use testimony_report::text::Layout;
 use testimony_report::{RunOutcome, counted, not_checked};
@@ -13,6 +14,7 @@ use crate::campaign::account::counts::total;
 use crate::campaign::account::hunt_facts::NoFailover;
 use crate::campaign::account::trials::TrialKind;
 use crate::campaign::decision::Ruling;
+use crate::campaign::results::controls;
 use crate::campaign::review::reach::Reach;
 use crate::campaign::review::shared::SharedCircumstance;
 use crate::campaign::review::trend::short_commit;
@@ -337,6 +339,14 @@ impl Review<'_> {
             None => activity.properties.switched_off_in_words(),
         };
         rows.extend(unchecked.map(|words| row("unchecked", words)));
+        for (control, outcome) in self.results.controls() {
+            let label = match outcome {
+                ControlOutcome::Unchecked { .. } => "unchecked",
+                ControlOutcome::LeftOut { .. } => "left out",
+                ControlOutcome::Held | ControlOutcome::Failed { .. } => continue,
+            };
+            rows.push(row(label, controls::in_words(control, &outcome)));
+        }
         let mut unreached = Vec::from_iter(activity.unreached.iter().flatten().cloned());
         if activity.most_updates > 0 {
             let updates = counted(activity.most_updates, "update");
@@ -369,6 +379,7 @@ impl Review<'_> {
         let is_unfinished = results.accounts.iter().any(|account| !account.finished);
         Some(match results.ruling() {
             Ruling::Pass | Ruling::Violation => return None,
+            Ruling::Bypassed => results.failed_controls().join("; "),
             _ if results.is_interrupted() => "the hunt was interrupted".to_owned(),
             _ if results.all_runs() == 0 && is_out_of_time => {
                 let option = self.caller().duration_option();
@@ -422,6 +433,7 @@ fn no_failover_row(reach: &Reach) -> Option<SummaryRow> {
 /// Builds the summary's rows about what a hunt exercised, such as faults and elections.
 fn activity_rows(reach: &Reach) -> Vec<SummaryRow> {
     let mut rows = fault_rows(reach);
+    rows.extend(controls_row(reach));
     rows.push(elections_row(reach));
     rows.extend(rare_events_row(reach));
     rows.extend(health_rows(reach));
@@ -458,6 +470,14 @@ fn fault_rows(reach: &Reach) -> Vec<SummaryRow> {
         rows.push(row("dropped", text));
     }
     rows
+}
+
+/// The controls that have shown their faults to reach the system.
+fn controls_row(reach: &Reach) -> Option<SummaryRow> {
+    let all = reach.facts.controls.iter();
+    let held = all.filter(|(_, outcome)| **outcome == ControlOutcome::Held);
+    let sentences = held.map(|(control, outcome)| controls::in_words(*control, outcome));
+    list_row("controls", sentences, "; ")
 }
 
 /// How many leader elections were seen.

@@ -1,6 +1,8 @@
-//! Makes the runs that prepare the seeds: one without faults, which measures the pace, those
-//! that measure the failover, and, if the hunt is in virtual time, one that is single-stepped and
-//! one in real time.
+//! Makes the runs that prepare the seeds: one without faults, which measures the pace, the
+//! controls, those that measure the failover, and, if the hunt is in virtual time, one that is
+//! single-stepped and one in real time.
+
+mod controls;
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -49,9 +51,12 @@ impl Hunter {
             self.record_baseline(setup, runner, run);
         }
 
+        // The controls come before any run with faults, since they may leave some faults out.
+        let is_failover_postponed = cache.failover().is_none() && self.is_slow_to_start(setup);
+        self.make_controls(setup, runner);
+
         // Measure the failover (the time to replace a leader) now, unless that would keep the
         // random tests waiting too long.
-        let is_failover_postponed = cache.failover().is_none() && self.is_slow_to_start(setup);
         if !is_failover_postponed {
             self.measure_failover(setup, runner, &mut cache)?;
         }
@@ -171,7 +176,12 @@ impl Hunter {
         cache: &mut MeasurementCache,
     ) -> Result<(), Failure> {
         // There is nothing to measure if the user gave the time, or no leader can be deposed.
-        let failover_experiments = setup.hunt.first_runs(FIRST_RUNS_SEED);
+        let mut failover_experiments = setup.hunt.first_runs(FIRST_RUNS_SEED);
+        let dropped = runner.dropped();
+        failover_experiments.retain(|draft| {
+            let mut faults = draft.injections.iter().flatten();
+            !faults.any(|fault| dropped.contains(&fault.kind))
+        });
         if failover_experiments.is_empty() {
             return Ok(());
         }

@@ -59,6 +59,8 @@ pub(super) struct HuntRuns<'a, 'b> {
     /// How often each kind of fault has missed. `None` once it has taken effect.
     misses: Mutex<BTreeMap<FaultKind, Option<u64>>>,
     has_named_faults: bool,
+    /// The kinds of faults that the controls have left out.
+    pub(super) left_out: OnceLock<BTreeSet<FaultKind>>,
     /// The system calls that the system needs, and that the lab has to refuse for power losses.
     pub(super) refused_calls: OnceLock<Vec<String>>,
     /// How many runs could not check their bare majorities. `None` once one has.
@@ -89,6 +91,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             stopped_at: OnceLock::new(),
             misses: Mutex::default(),
             has_named_faults: setup.hunt.has_named_faults(),
+            left_out: OnceLock::new(),
             refused_calls: OnceLock::new(),
             futile_take_aways: Mutex::new(Some(0)),
             first_runs_end: sweep
@@ -127,6 +130,11 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         self.first_runs_end.into_iter().chain(self.end()).min()
     }
 
+    /// Whether and how this run has to stop now.
+    pub(super) fn stop_request(&self, setup: &HuntSetup<'_>, id: RunId) -> StopRequest {
+        StopRequest::at(self.watch, self.end_of(id), setup.lab)
+    }
+
     fn is_past(&self, time: Option<Duration>) -> bool {
         time.is_some_and(|time| self.watch.left_of(time).is_zero())
     }
@@ -141,9 +149,15 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             .count(kind, 1, format!("{}: {}", run.id, run.in_brief()));
     }
 
-    /// The kinds of faults that the hunt no longer injects, because they never took effect on this
-    /// server, or because it cannot run under them.
+    /// The kinds of faults that the hunt no longer injects.
     pub(super) fn dropped(&self) -> BTreeSet<FaultKind> {
+        let mut dropped = self.given_up();
+        dropped.extend(self.left_out.get().into_iter().flatten());
+        dropped
+    }
+
+    /// The kinds of faults that never took effect on this server, or under which it cannot run.
+    pub(super) fn given_up(&self) -> BTreeSet<FaultKind> {
         let mut dropped = BTreeSet::new();
         for (kind, misses) in self.misses().iter() {
             if misses.is_some_and(|misses| self.is_futile(*kind, misses)) {
@@ -371,7 +385,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         id: RunId,
         mut plan: RunSpec,
     ) -> Result<RunResult, Failure> {
-        let stop_request = || StopRequest::at(self.watch, self.end_of(id), setup.lab);
+        let stop_request = || self.stop_request(setup, id);
         // A system that needs all of its nodes would stand still for seconds in every run.
         let is_drawn = setup.usual.keys().findings.take_away.is_none();
         if is_drawn && *self.futile_take_aways() >= Some(FUTILE_TAKE_AWAYS) {

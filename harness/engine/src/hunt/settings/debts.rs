@@ -93,6 +93,10 @@ impl Wishes {
         }
         Wishes { weighted, lists }
     }
+
+    pub(in crate::hunt) fn leave_out(&mut self, kinds: &BTreeSet<FaultKind>) {
+        self.weighted.retain(|kind| !kinds.contains(kind));
+    }
 }
 
 /// What a seed is dealt of a list in `[hunt]`.

@@ -20,6 +20,7 @@ use crate::namespaces::clocks::Skew;
 use admin::Removal;
 use clocks::ClockSkew;
 use damage::DamagedData;
+use damage::wipe::Wipe;
 use disks::{BrokenDisk, DiskError, SlowDisk};
 pub(super) use power::Power;
 use power::PowerLoss;
@@ -93,6 +94,9 @@ pub(super) fn prepare(
         }),
         Action::Damage { node, how } => {
             Prepared::lasting(DamagedData::new(cluster, fault_id, node, how))
+        }
+        Action::Wipe { nodes } if nodes.len() == cluster.cluster.nodes.len() => {
+            Prepared::lasting(Wipe(cluster))
         }
 
         Action::Wipe { .. }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::fault::idleness::Idleness;
-use testimony_engine::{Link, NodeName};
+use testimony_engine::{BoxFuture, Link, NodeName};
 use tokio::time::{Instant, sleep};
 
 use crate::lab::events::EventSink;
@@ -62,6 +62,9 @@ pub(crate) trait Network: Any + Send + Sync {
         None
     }
 
+    /// Whether no node has sent anything to another. Their links to services do not count.
+    fn has_unused_links(&self) -> BoxFuture<'_, bool>;
+
     /// Whether the nodes can bypass this network, and none has used it so far.
     fn is_unused(&self) -> bool {
         false
@@ -104,6 +107,11 @@ impl<'a> UsedLinks<'a> {
     fn of(fault: &LinkFault, services: &'a [NodeName]) -> Self {
         let is_hit = |service: &&NodeName| fault.links.iter().any(|link| touches(link, service));
         let hit = services.iter().find(is_hit);
+        UsedLinks { services, hit }
+    }
+
+    fn between_nodes(services: &'a [NodeName]) -> Self {
+        let hit = None;
         UsedLinks { services, hit }
     }
 

@@ -138,6 +138,9 @@ impl RunLoop {
         if is_finished {
             until_interrupt(self.lab.investigate(), &mut self.options).await;
         }
+        let faults = summary.all_injections();
+        let has_unused_links =
+            faults.planned > 0 && faults.verified == 0 && self.lab.has_unused_links().await;
         let warnings = stop_lab(&*self.lab, self.injections, &summary).await;
         run.warn_unless_failed(&warnings);
 
@@ -159,6 +162,7 @@ impl RunLoop {
             conductor: &mut self.conductor,
             behaviours: &self.behaviours,
             ended_at: run.ended_at,
+            has_unused_links,
         };
         let write_results = [
             journal_result.map_err(LabError::write(&self.journal_path)),
@@ -244,6 +248,7 @@ struct ResultWriter<'a> {
     conductor: &'a mut Conductor,
     behaviours: &'a Behaviours,
     ended_at: Nanos,
+    has_unused_links: bool,
 }
 
 impl ResultWriter<'_> {
@@ -265,6 +270,7 @@ impl ResultWriter<'_> {
     /// Writes which final checks have completed, except in replays of runs that had no such file.
     fn write_final_checks(&mut self, shell: Option<Arc<Shell>>) -> Result<(), LabError> {
         let mut record = self.conductor.monitor().end_record(self.ended_at);
+        record.observations.has_unused_links = self.has_unused_links;
         record.unstarted = shell.and_then(|shell| shell.take_unstarted());
         if self.behaviours.has_whole_ending {
             record_ending(self.folder, &record)?;

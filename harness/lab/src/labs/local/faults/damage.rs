@@ -5,6 +5,7 @@
 //! promises since, and a correct system could be accused of breaking them.
 
 mod files;
+pub(super) mod wipe;
 
 use std::io;
 use std::sync::Arc;

@@ -109,6 +109,17 @@ impl Network for Bridge {
         packet_faults::reset(Arc::clone(&self.links), fault)
     }
 
+    fn has_unused_links(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async {
+            let links = UsedLinks::between_nodes(&self.services);
+            let Ok(counts) = self.links.net.counts().await else {
+                return false;
+            };
+            let mut passed = counts.passed.iter();
+            passed.all(|(link, packets)| *packets == 0 || !links.contains(link))
+        })
+    }
+
     fn space(&self, node: &NodeName) -> Option<PathBuf> {
         self.links.net.space(node)
     }

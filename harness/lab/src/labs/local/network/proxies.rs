@@ -80,6 +80,10 @@ impl Network for Proxies {
         self.links.shortage()
     }
 
+    fn has_unused_links(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { !self.are_used(&UsedLinks::between_nodes(&self.services)) })
+    }
+
     fn is_unused(&self) -> bool {
         !self.links.are_used()
     }
@@ -226,9 +230,7 @@ impl Proxies {
 
     fn check_used(&self, fault: &LinkFault) -> Result<(), String> {
         let needed = UsedLinks::of(fault, &self.services);
-        let links = self.links.names().filter(|link| needed.contains(link));
-        let mut traffic = links.flat_map(|link| self.links.traffic(link));
-        if traffic.any(|traffic| traffic.connections > 0) {
+        if self.are_used(&needed) {
             Ok(())
         } else {
             Err(needed.complaint())
@@ -240,6 +242,12 @@ impl Proxies {
             held: self.links.holds(&fault.links),
             sent: self.links.uses(),
         }
+    }
+
+    fn are_used(&self, needed: &UsedLinks<'_>) -> bool {
+        let links = self.links.names().filter(|link| needed.contains(link));
+        let mut traffic = links.flat_map(|link| self.links.traffic(link));
+        traffic.any(|traffic| traffic.connections > 0)
     }
 
     /// Opens a probe on each link that is not cut, and then lets the fault begin.

@@ -154,6 +154,11 @@ impl Network for Supervised {
         self.space(node).map(ClientThread::open)
     }
 
+    fn has_unused_links(&self) -> BoxFuture<'_, bool> {
+        let links = UsedLinks::between_nodes(&self.services);
+        Box::pin(async move { self.are_unused(|link| links.contains(link)) })
+    }
+
     fn is_unused(&self) -> bool {
         self.are_unused(|_| true)
     }
