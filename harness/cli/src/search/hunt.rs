@@ -186,7 +186,7 @@ impl Hunter {
         let result = self.calibrate_and_run_seeds(setup, &runs);
 
         // Record the statistics even after an error.
-        if let Some(run) = runs.failed_control.take() {
+        if let Some(run) = runs.failed_baseline.take() {
             self.add_to_results(setup, run);
         }
         self.note(|facts| {

@@ -33,7 +33,7 @@ impl Hunt {
         let is_open =
             self.scenario.draft.injections.is_none() && self.scenario.draft.script.is_none();
         if is_open && !self.is_simulated() {
-            self.control_run(seed)
+            self.baseline_run(seed)
         } else {
             None
         }
@@ -42,7 +42,7 @@ impl Hunt {
     /// A brief run of the scenario as it was written, but without any fault or trigger. Listed
     /// calls keep the time that they were written for. Every hunt has such a run.
     #[doc(hidden)]
-    pub fn control_run(&self, seed: u64) -> Option<Draft> {
+    pub fn baseline_run(&self, seed: u64) -> Option<Draft> {
         let time = match self.scenario.draft.script {
             Some(_) => self.usual.time,
             None => self.usual.time.min(CALM_TIME),

@@ -354,7 +354,7 @@ fn each_workload_soon_meets_each_kind_of_fault() {
 fn the_runs_of_a_slow_system_have_its_pace_unless_the_scenario_sets_a_rate() {
     let mut slow = hunt("");
     slow.set_pace(4);
-    let first = slow.first_runs(0).into_iter().chain(slow.control_run(0));
+    let first = slow.first_runs(0).into_iter().chain(slow.baseline_run(0));
     for draft in first.chain((0..Hunt::ROUND).map(|seed| slow.draft(seed).unwrap())) {
         let plan = RunSpec::of(&Plan::resolve(draft, slow.target()).unwrap());
         assert!(plan.rate <= 4 && plan.time.as_secs() >= 25, "{}", plan.seed);
@@ -407,7 +407,7 @@ fn a_setting_that_needs_clocks_is_never_drawn_under_skewed_ones() {
 }
 
 #[test]
-fn every_scenario_has_a_control_run_without_faults() {
+fn every_scenario_has_a_baseline_run_without_faults() {
     let listed = "injections = [{ at = '9s', duration = '1s', kind = 'kill-one', \
                   fault = { do = 'kill', nodes = ['n1'] } }]";
     let calls = "script.calls = [{ at = '9s', client = 0, node = 'n1', f = 'read', key = '1' }]";
@@ -421,7 +421,7 @@ fn every_scenario_has_a_control_run_without_faults() {
         let mut target = target();
         target.labs.push("sim".into());
         let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
-        let draft = hunt.control_run(4).unwrap();
+        let draft = hunt.baseline_run(4).unwrap();
         let first_run = is_first_run.then(|| draft.clone());
         assert_eq!(hunt.first_run_without_faults(4), first_run, "{scenario}");
         let plan = RunSpec::of(&Plan::resolve(draft, hunt.target()).unwrap());

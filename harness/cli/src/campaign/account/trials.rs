@@ -14,7 +14,8 @@ pub(crate) enum TrialKind {
     UnusableLab,
     Repeat,
     Thin,
-    Control,
+    #[serde(rename = "control")]
+    Baseline,
     Unfinished,
 }
 
@@ -66,7 +67,7 @@ impl TrialKind {
             TrialKind::UnusableLab => "in a lab where the system does not answer",
             TrialKind::Repeat => "to see whether a symptom recurs",
             TrialKind::Thin => "that tested too little, and gave way to a longer run",
-            TrialKind::Control => "to see whether a symptom needs faults",
+            TrialKind::Baseline => "to see whether a symptom needs faults",
             TrialKind::Unfinished => "that ran out of time before the seeds",
         }
     }

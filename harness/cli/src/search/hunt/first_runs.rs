@@ -93,7 +93,7 @@ impl Hunter {
         runner: &HuntRuns<'_, '_>,
         run: RunResult,
     ) {
-        runner.control.get_or_init(|| run.proofs.clone());
+        runner.baseline.get_or_init(|| run.proofs.clone());
         self.add_to_results(setup, run);
     }
 
@@ -246,7 +246,7 @@ impl Hunter {
         runner: &HuntRuns<'_, '_>,
         cache: &mut MeasurementCache,
     ) -> Result<(), Failure> {
-        let Some(draft) = setup.hunt.control_run(FIRST_RUNS_SEED) else {
+        let Some(draft) = setup.hunt.baseline_run(FIRST_RUNS_SEED) else {
             return Ok(());
         };
         let Some(run) = self.make_first_run(setup, runner, &draft, FirstRun::Sample)? else {
@@ -295,7 +295,7 @@ impl Hunter {
         }
 
         for lab in runner.real_time.all(&setup.hunt) {
-            let Some(fault_free_plan) = lab.setup.hunt.control_run(FIRST_RUNS_SEED) else {
+            let Some(fault_free_plan) = lab.setup.hunt.baseline_run(FIRST_RUNS_SEED) else {
                 // Without such a plan, there is nothing to try the lab with.
                 continue;
             };
@@ -368,7 +368,7 @@ impl Hunter {
 /// conditions for a pass that the run met. Otherwise marks it as unusable.
 fn record_whether_lab_is_usable(lab: &RealTimeLab<'_>, run: &RunResult) {
     let baseline = run.has_answered().then_some(&run.proofs);
-    lab.control.get_or_init(|| baseline.cloned());
+    lab.baseline.get_or_init(|| baseline.cloned());
 }
 
 /// Whether a run was stopped before its end.

@@ -24,7 +24,7 @@ pub(super) struct RealTimeLab<'a> {
     pub(super) setup: HuntSetup<'a>,
     /// Which conditions for a pass a run without faults met in this lab. `None` if the system
     /// answered no call.
-    pub(super) control: OnceLock<Option<Proofs>>,
+    pub(super) baseline: OnceLock<Option<Proofs>>,
     turn: Mutex<()>,
 }
 
@@ -45,7 +45,7 @@ impl<'a, 'b> RealTimeLabs<'a, 'b> {
             }
             RealTimeLab {
                 setup,
-                control: OnceLock::new(),
+                baseline: OnceLock::new(),
                 turn: Mutex::default(),
             }
         };
@@ -58,7 +58,7 @@ impl<'a, 'b> RealTimeLabs<'a, 'b> {
         if seed % SEEDS_APART != SEEDS_APART / 2 {
             return None;
         }
-        let works = |lab: &&RealTimeLab<'a>| lab.control.get().is_some_and(Option::is_some);
+        let works = |lab: &&RealTimeLab<'a>| lab.baseline.get().is_some_and(Option::is_some);
         self.labs.get()?.iter().find(works)
     }
 }

@@ -83,13 +83,14 @@ impl HuntRuns<'_, '_> {
         evidence_per_run: &[Proofs],
     ) -> Next {
         // The run without faults is the baseline for the other runs, and has no baseline itself.
-        let is_control = original
+        let is_baseline = original
             .id
             .first_run
             .is_some_and(FirstRun::is_without_faults);
-        let is_seen_in_control = |proof| !is_control && self.control(setup).seen.contains(&proof);
+        let is_seen_in_baseline =
+            |proof| !is_baseline && self.baseline(setup).seen.contains(&proof);
 
-        match repeats::next(evidence_per_run, &is_seen_in_control) {
+        match repeats::next(evidence_per_run, &is_seen_in_baseline) {
             Next::Repeat(_) if self.is_past_deadline() || interrupts::count() > 0 => {
                 Next::Settle(Settlement::Unsettled)
             }
@@ -148,34 +149,34 @@ impl HuntRuns<'_, '_> {
             .find(|(lab, _)| self.works_in(lab))
     }
 
-    /// Which conditions for a pass (proofs) the scenario meets without faults. That control run is
+    /// Which conditions for a pass (proofs) the scenario meets without faults. That baseline is
     /// made now if the hunt has none.
-    fn control(&self, setup: &HuntSetup<'_>) -> &Proofs {
-        self.control
+    fn baseline(&self, setup: &HuntSetup<'_>) -> &Proofs {
+        self.baseline
             .get_or_init(|| self.run_without_faults(setup).unwrap_or_default())
     }
 
     /// Whether the system answers calls in this real-time lab. A run without faults finds that out
     /// once.
     fn works_in(&self, lab: &RealTimeLab<'_>) -> bool {
-        let control = lab.control.get_or_init(|| {
+        let baseline = lab.baseline.get_or_init(|| {
             let _turn = lab.take_turn();
             self.run_without_faults(&lab.setup)
         });
-        control.is_some()
+        baseline.is_some()
     }
 
-    /// Makes a control run. `None` if the system answers no call in it.
+    /// Makes a run without faults. `None` if the system answers no call in it.
     fn run_without_faults(&self, setup: &HuntSetup<'_>) -> Option<Proofs> {
-        let plan = setup.plan(setup.hunt.control_run(FIRST_RUNS_SEED)?).ok()?;
+        let plan = setup.plan(setup.hunt.baseline_run(FIRST_RUNS_SEED)?).ok()?;
         let id = RunId::of_first(FirstRun::WithoutFaults, FIRST_RUNS_SEED);
         let mut run = self.run(setup, id, plan).ok()?;
         let proofs = run.has_answered().then(|| run.proofs.clone());
 
-        self.record_uncounted_run(TrialKind::Control, &run);
+        self.record_uncounted_run(TrialKind::Baseline, &run);
         evidence::look_past_known(setup, &mut run);
         if run.counts_as() == RunOutcome::Violation {
-            self.failed_control.get_or_init(|| run);
+            self.failed_baseline.get_or_init(|| run);
         }
         proofs
     }

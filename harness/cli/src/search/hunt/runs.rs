@@ -46,7 +46,7 @@ pub(super) struct HuntRuns<'a, 'b> {
     workers: Workers<'a>,
     pub(super) real_time: RealTimeLabs<'a, 'b>,
     /// Which conditions for a pass the scenario met in its run without faults.
-    pub(super) control: OnceLock<Proofs>,
+    pub(super) baseline: OnceLock<Proofs>,
     /// The places for breakpoints, once the hunt has taken its sample.
     pub(super) candidates: OnceLock<Candidates>,
     /// Whether the system has answered a call in any run.
@@ -70,8 +70,8 @@ pub(super) struct HuntRuns<'a, 'b> {
     trials: Mutex<Trials>,
     /// The results have the debts too, but a run in progress cannot ask those.
     debts: Mutex<Debts>,
-    /// The first violation of a run that was only made as a control.
-    pub(super) failed_control: OnceLock<RunResult>,
+    /// The first violation of a run that was only made as a baseline.
+    pub(super) failed_baseline: OnceLock<RunResult>,
 }
 
 impl<'a, 'b> HuntRuns<'a, 'b> {
@@ -82,7 +82,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     ) -> Self {
         HuntRuns {
             real_time: RealTimeLabs::new(find),
-            control: OnceLock::new(),
+            baseline: OnceLock::new(),
             candidates: OnceLock::new(),
             has_answered: AtomicBool::new(false),
             workers: Workers::in_processes(setup.options.runner(), None, sweep.jobs.count),
@@ -100,7 +100,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
                 .map(|limit| (limit / 2).max(FIRST_RUNS_MIN)),
             trials: Mutex::default(),
             debts: Mutex::new(setup.debts()),
-            failed_control: OnceLock::new(),
+            failed_baseline: OnceLock::new(),
         }
     }
 
