@@ -15,7 +15,7 @@ pub(crate) mod judged_history;
 pub(crate) mod live;
 mod losses;
 pub(crate) mod own_coverage;
-mod properties;
+pub(crate) mod properties;
 pub(crate) mod rate;
 mod run_facts;
 mod simplest_key;

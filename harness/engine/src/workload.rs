@@ -5,6 +5,7 @@
 mod generator;
 mod generators;
 mod kinds;
+mod offer;
 mod params;
 pub mod steps;
 pub mod watches;
@@ -23,6 +24,8 @@ use generators::declared::DeclaredOperations;
 use generators::supplied::SuppliedOperations;
 pub use generators::supplied::{CallSource, Draw, LastCall};
 pub use kinds::WorkloadKind;
+#[doc(hidden)]
+pub use offer::Offer;
 pub use params::{Mix, WorkloadParams};
 
 /// Begins every value that is padded to a plan's `value_size`, so that no server takes it for a

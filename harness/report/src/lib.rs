@@ -44,7 +44,7 @@ pub use overview::harm::HarmKind;
 pub use overview::recap;
 pub use scene::nemesis::healed_at;
 pub use scene::surroundings::{key_history, neighbours};
-pub use words::advice::{left_out, not_checked};
+pub use words::advice::{left_out, not_checked, uncalled};
 pub use words::phrase::counted;
 
 pub use compat::{check_report, html, promise, run_report, story};

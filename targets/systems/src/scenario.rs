@@ -17,6 +17,8 @@ mod target;
 pub use conformance::Finding;
 pub use conformance::store::practice_store;
 pub use offer::{NAME, about, info, info_in, info_of};
+#[doc(hidden)]
+pub use program::announcement::{announced_in, init_line};
 pub use target::OwnTarget;
 
 #[cfg(test)]

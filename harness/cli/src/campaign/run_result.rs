@@ -228,8 +228,8 @@ impl RunResult {
         has_ended && self.outcome == RunOutcome::Broken && self.proofs.open.is_none()
     }
 
-    /// Marks the debts as paid that this run has had, if it is the judged run of a hunt's seed. The
-    /// first runs have too few faults to test anything but a failover.
+    /// Marks the debts as paid that this run has had, if it is judged. The first runs have too few
+    /// faults to pay for anything but their operations and a failover.
     pub(crate) fn pay(&self, debts: &mut Debts) {
         match self.failover_record {
             Some(FailoverRecord::Seen) if self.is_judged() => {
@@ -241,15 +241,14 @@ impl RunResult {
             _ => {}
         }
 
-        let Some(drawn) = &self.drawn else { return };
-        if !self.is_judged() || self.id.first_run.is_some() {
+        if !self.is_judged() {
             return;
         }
-        let faults = &drawn.circumstances.faults;
-        let had = debts
-            .owed
-            .iter()
-            .filter(|debt| debt.is_in(&drawn.settings, faults));
+        let drawn = self.drawn.as_ref().filter(|_| self.id.first_run.is_none());
+        let had = debts.owed.iter().filter(|debt| {
+            debt.is_completed_in(&self.summary)
+                || drawn.is_some_and(|run| debt.is_in(&run.settings, &run.circumstances.faults))
+        });
         debts.paid.extend(had.cloned());
     }
 

@@ -3,7 +3,7 @@
 
 pub(super) mod isolation;
 pub(super) mod linearizable;
-mod model_program;
+pub(crate) mod model_program;
 mod one_pass;
 mod promise;
 mod test_model;

@@ -1,6 +1,8 @@
 //! Turns a scenario and the command line into a plan.
 
 #[cfg(feature = "cli")]
+pub(crate) mod offered;
+#[cfg(feature = "cli")]
 pub(crate) mod targets;
 #[cfg(feature = "cli")]
 pub(crate) mod today;

@@ -380,9 +380,9 @@ fn facts(setup: &HuntSetup<'_>) -> HuntFacts {
         let mut kinds = hunt.fault_kinds();
         kinds.sort_unstable();
         facts.faults = kinds.iter().map(ToString::to_string).collect();
-        // The summary has to say that those which the hunt leaves out never ran.
         let mut workloads = hunt.workloads();
-        workloads.extend(setup.left_out_workloads());
+        workloads.extend(hunt.further_workloads());
+        facts.uncalled = hunt.uncalled_operations();
         facts.workloads = workloads.iter().map(ToString::to_string).collect();
     }
     facts

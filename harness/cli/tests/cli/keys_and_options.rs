@@ -64,7 +64,7 @@ const KEYS: &str = "
 const EVERYWHERE: &str = "name lab seed nodes clients rate calm_rate promise warm_up time \
     updates_until call_timeout verify_timeout start_wait recovery require_recovery \
     require_progress require_availability final_reads variables secrets injections script version \
-    nemesis hunt tempo shrunk origin left_out future_watches from_environment";
+    nemesis hunt tempo shrunk origin left_out offered future_watches from_environment";
 
 /// A row of `KEYS`.
 struct KeyRow {

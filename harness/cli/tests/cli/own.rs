@@ -8,6 +8,7 @@ mod damage;
 mod failing_writes;
 mod findings;
 mod keys;
+mod offers;
 #[cfg(all(target_os = "linux", slow_tests))]
 mod orphans;
 mod padding;

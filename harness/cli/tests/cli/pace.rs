@@ -15,19 +15,6 @@ http.write = { method = "PUT", path = "/{key}", body = "{value}", ok = 200 }
 "#;
 
 #[cfg(slow_tests)]
-#[test]
-fn a_hunt_names_a_described_workload_that_it_leaves_out() {
-    let Some(folder) = workplace() else { return };
-    let at = folder.path();
-    file(at, "server.py", include_str!("pace/server.py"));
-    let add = r#"http.add = { method = "POST", path = "/{key}", body = "{value}", ok = 200 }"#;
-    file(at, "scenario.toml", format!("{SCENARIO}{add}"));
-    typed(at, "hunt --lab virtual --seed 0 --runs 1 --rate 8")
-        .complains(&["--workload counter"])
-        .says(&["never ran counter"]);
-}
-
-#[cfg(slow_tests)]
 mod slow {
     use super::*;
 

@@ -37,6 +37,7 @@ use deck::Dealer;
 use load::Load;
 use run::Run;
 use settings::debts::Wishes;
+use settings::operations::OfferedWorkloads;
 
 pub use crate::recording::log_kinds::LogKinds;
 pub use crate::recording::served::Served;
@@ -69,6 +70,7 @@ pub struct Hunt {
     /// The entries of `hunt.known` that are only a pattern.
     known_patterns: Vec<LinePattern>,
     load: Load,
+    offered: OfferedWorkloads,
     repertoire: Repertoire,
     bounds: Bounds,
     promises: Promises,
@@ -118,6 +120,7 @@ impl Hunt {
             small_cluster_nodes,
             wishes,
             load: Load::new(&scenario, &target, &baseline),
+            offered: OfferedWorkloads::new(&scenario, &target, &baseline)?,
             bounds: Bounds::new(&scenario.draft, &allowed_faults),
             repertoire: allowed_faults,
             scenario,

@@ -282,6 +282,7 @@ impl<'a> Run<'a> {
         draft.nodes = Some(self.nodes);
         let chance = &mut self.chance("hunt load");
         self.hunt.load.draw(draft, self.recipe, chance);
+        self.deal_offered_workload(scenario);
     }
 
     /// Gives a simulated cluster the time of many failovers to serve, unless the user set another.

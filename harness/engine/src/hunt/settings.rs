@@ -2,6 +2,7 @@
 
 pub(super) mod debts;
 mod majorities;
+pub(super) mod operations;
 mod subscribers;
 
 use std::borrow::Cow;

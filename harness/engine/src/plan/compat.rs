@@ -258,6 +258,13 @@ impl Draft {
         Ok(result)
     }
 
+    /// The operations that the client program has announced, if it was asked.
+    #[doc(hidden)]
+    pub fn offered(&self) -> Option<std::collections::BTreeSet<String>> {
+        let keys: ScenarioKeys = read(&self.settings, KEYS).ok()?;
+        keys.offered
+    }
+
     /// Sets the nemesis as `--nemesis` does. The words may name faults that `scenario` declares.
     ///
     /// # Errors
@@ -288,6 +295,11 @@ impl Draft {
     /// Whether the draft names an isolation or a level, which only transactions have.
     pub(super) fn asks_for_isolation(&self) -> bool {
         self.settings.keys().any(|name| is_setting(name))
+    }
+
+    /// Whether the draft says what the system promises, or at which level.
+    pub(crate) fn names_a_promise(&self) -> bool {
+        self.asks_for_isolation() || self.settings.contains_key(PROMISE)
     }
 }
 

@@ -170,6 +170,13 @@ pub struct NemesisDraft {
 }
 
 impl Draft {
+    /// Whether the draft names its workload, gives its mix, or lists its calls.
+    #[doc(hidden)]
+    pub fn chooses_calls(&self) -> bool {
+        let is_chosen = |draft: &WorkloadDraft| draft.name.is_some() || draft.mix.is_some();
+        self.script.is_some() || self.workload.as_ref().is_some_and(is_chosen)
+    }
+
     /// Whether both drafts have a `value`, and not the same one.
     pub(super) fn differs_from(&self, other: &Draft, value: fn(&Draft) -> Option<String>) -> bool {
         value(self)

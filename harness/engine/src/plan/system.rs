@@ -1,5 +1,7 @@
 //! Checks that the plan's `[system]` table fits its lab and workload.
 
+use std::collections::BTreeSet;
+
 use testimony_core::Model;
 
 use super::spec::RunSpec;
@@ -7,19 +9,40 @@ use super::{Plan, PlanError};
 use crate::labs::NodeSource;
 use crate::scenario::Requests;
 use crate::units::number::counted;
+use crate::workload::Offer;
 
 impl Plan {
     /// The names of the operations that the workload needs of a system.
     pub fn operations(&self) -> Vec<String> {
-        if self.workload.name.is_transactional() {
-            return vec!["txn".to_owned()];
-        }
-        let operations = self.workload.name.operations(&self.workload.mix);
-        operations.into_iter().map(|(name, _)| name).collect()
+        self.workload.name.system_operations(&self.workload.mix)
     }
 }
 
 impl RunSpec {
+    /// What the user's own system offers. `None` for any other system, and if a program of the
+    /// user's makes the calls.
+    pub(crate) fn offer(&self) -> Option<Offer> {
+        let system = self.description()?;
+        let has_clients = self.workload_program().is_none();
+        has_clients.then(|| system.offer(self.keys().offered.as_ref()))
+    }
+
+    /// The operations that the user's system offers, and that this plan does not call.
+    #[doc(hidden)]
+    pub fn uncalled_operations(&self) -> BTreeSet<String> {
+        let Some(offer) = self.offer() else {
+            return BTreeSet::new();
+        };
+        if let Some(declared) = self.declared_operations() {
+            return &offer.names - &declared.keys().cloned().collect();
+        }
+        let mut left = offer.left_out_by(&[(self.workload.name, self.workload.mix)]);
+        if self.workload.offsets == 0 {
+            left.extend(offer.names.get("read_at").cloned());
+        }
+        left
+    }
+
     /// Checks that the scenario has the tables that its lab and target need, and none that they
     /// would silently ignore.
     pub(super) fn check_own(&self) -> Result<(), PlanError> {

@@ -1,6 +1,6 @@
 //! The whole `[system]` table of a scenario.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -15,7 +15,7 @@ use super::{
 use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
 use crate::labs::{LabKind, NodeSource};
-use crate::workload::WorkloadKind;
+use crate::workload::Offer;
 
 /// All that a scenario says about a system. [`OwnSystem`] is the part that programs can fill in.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -78,26 +78,27 @@ impl Description {
         self.role(node).and_then(|(_, role)| role.clients) != Some(false)
     }
 
-    /// The workloads whose update has an HTTP request here. The first is the default.
+    /// The operations that the system offers. Those of a client program are the `announced` ones.
     #[doc(hidden)]
-    pub fn workloads(&self) -> Vec<WorkloadKind> {
-        let by_update = [
-            ("watch", WorkloadKind::Watch),
-            ("write", WorkloadKind::Kv),
-            ("add", WorkloadKind::Counter),
-            ("enqueue", WorkloadKind::Queue),
-            ("txn", WorkloadKind::Txn),
-            ("acquire", WorkloadKind::Lock),
-            ("send", WorkloadKind::Stream),
-            ("generate", WorkloadKind::UniqueIds),
-        ];
-        let mut workloads = Vec::new();
-        for (update, workload) in by_update {
-            if self.http.get(update).is_some() {
-                workloads.push(workload);
-            }
+    pub fn offer(&self, announced: Option<&BTreeSet<String>>) -> Offer {
+        let of_elements = ["contains", "remove"];
+        if self.client.is_none() {
+            let mut requests = of_elements.iter().filter_map(|name| self.http.get(name));
+            return Offer {
+                names: self.http.iter().map(|(name, _)| name.to_owned()).collect(),
+                is_of_program: false,
+                has_sets: requests.any(|request| request.carries("value")),
+            };
         }
-        workloads
+
+        // Beside an update of a map, these two are about keys.
+        let names = announced.cloned().unwrap_or_default();
+        let has_any = |wanted: &[&str]| wanted.iter().any(|name| names.contains(*name));
+        Offer {
+            has_sets: has_any(&of_elements) && !has_any(&["write", "cas", "create", "append"]),
+            is_of_program: true,
+            names,
+        }
     }
 
     /// Whether nodes report that they lead.

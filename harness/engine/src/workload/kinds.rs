@@ -440,6 +440,27 @@ impl WorkloadKind {
             .collect()
     }
 
+    /// The name under which a system offers the operation whose weight is in this field of [`Mix`].
+    pub(super) fn system_operation(self, field: &str) -> &str {
+        match self.row().own_name_of(field) {
+            Some(own) => own,
+            None if self == WorkloadKind::Propose && field == "cas" => "create",
+            None => field,
+        }
+    }
+
+    /// The names of the operations that a mix of this kind needs of a system.
+    pub(crate) fn system_operations(self, mix: &Mix) -> Vec<String> {
+        if self.is_transactional() {
+            return vec!["txn".to_owned()];
+        }
+        let weights = mix.weights().into_iter();
+        weights
+            .filter(|(_, weight)| *weight > 0)
+            .map(|(f, _)| self.system_operation(f.name()).to_owned())
+            .collect()
+    }
+
     /// The model that its histories are checked against.
     pub fn model(self) -> Model {
         self.row().model

@@ -117,6 +117,9 @@ impl Coverage {
         if let Some(words) = advice::left_out(&run.spec.keys().left_out) {
             rows.push(LabelledRow::new("left out", words));
         }
+        if let Some(words) = advice::uncalled(&run.spec.uncalled_operations()) {
+            rows.push(LabelledRow::new("not tested", words));
+        }
         rows
     }
 

@@ -27,6 +27,13 @@ pub fn left_out(kinds: impl IntoIterator<Item = impl ToString>) -> Option<String
     ))
 }
 
+/// Names the offered operations that no workload has called. `None` if there are none.
+#[doc(hidden)]
+pub fn uncalled(operations: &BTreeSet<String>) -> Option<String> {
+    let names = Vec::from_iter(operations.iter().map(String::as_str)).join(", ");
+    (!names.is_empty()).then(|| format!("{names}, which the client offers and no workload called"))
+}
+
 /// Names the checks that a simulated protocol has not allowed. `None` if there are none.
 #[doc(hidden)]
 pub fn not_checked(checks: &BTreeSet<Unchecked>) -> Option<String> {

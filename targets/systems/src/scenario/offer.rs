@@ -1,10 +1,10 @@
 //! The workloads and faults that a described system can be tested with. Pure.
 
-use testimony_core::{Function, Model};
+use testimony_core::Model;
 use testimony_engine::NodeSource::{Containers, Running, Started};
 use testimony_engine::scenario::{Description, External, OwnSystem};
 use testimony_engine::{
-    Draft, FaultKind, LabKind, Mix, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
+    Draft, FaultKind, LabKind, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
 };
 
 /// The target's name in plans.
@@ -43,11 +43,8 @@ pub fn info(system: &OwnSystem, external: Option<&External>) -> TargetInfo {
 
 /// Describes the target that a whole `[system]` defines, in the named lab.
 pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&str>) -> TargetInfo {
-    offer(
-        system,
-        external,
-        system.is_connected_in(lab.unwrap_or_default()),
-    )
+    let connected = system.is_connected_in(lab.unwrap_or_default());
+    offer(system, external, connected, &Draft::default())
 }
 
 /// Describes the target that `system` defines in the scenario's lab, where `clients_at` may give
@@ -57,16 +54,21 @@ pub fn info_of(system: &Description, scenario: &Draft) -> TargetInfo {
     let lab = about.lab_for(scenario).unwrap_or_default();
     let has_addresses = LabKind::of(lab).row().offers_addresses && scenario.clients_at.is_some();
     let connected = system.is_connected_in(lab) || has_addresses && system.learns_addresses();
-    offer(system, scenario.external.as_ref(), connected)
+    offer(system, scenario.external.as_ref(), connected, scenario)
 }
 
-fn offer(system: &Description, external: Option<&External>, connected: bool) -> TargetInfo {
+fn offer(
+    system: &Description,
+    external: Option<&External>,
+    connected: bool,
+    scenario: &Draft,
+) -> TargetInfo {
     TargetInfo {
         leaderless: !system.is_led(),
         faults: faults(system, external, connected).collect(),
         beyond: FaultKind::on_request().collect(),
         profile: RunProfile {
-            workload: usual_workload(system),
+            workload: usual_workload(system, scenario),
             ..RunProfile::default()
         },
         ..about()
@@ -100,51 +102,13 @@ fn faults(
     usual.chain(upgrade).chain(claimed)
 }
 
-/// Chooses the default workload for a scenario: the first one whose update the scenario describes.
-fn usual_workload(system: &Description) -> WorkloadDraft {
-    // A client program names its operations only when it runs, so it gets the smallest workload.
-    let workload = if system.client.is_some() {
-        WorkloadKind::Register
-    } else {
-        system.workloads().first().copied().unwrap_or_default()
-    };
-
+/// The default workload: the first that calls what the system offers.
+fn usual_workload(system: &Description, scenario: &Draft) -> WorkloadDraft {
+    let named = scenario.workload.as_ref().and_then(|draft| draft.name);
+    let (workload, mix) = system.offer(scenario.offered().as_ref()).usual(named);
     WorkloadDraft {
         name: Some(workload),
-        mix: Some(supported_mix(system, workload)),
+        mix: Some(mix),
         ..WorkloadDraft::default()
-    }
-}
-
-/// The workload's default weights, with 0 for each operation that the scenario does not describe.
-fn supported_mix(system: &Description, workload: WorkloadKind) -> Mix {
-    let mut mix = workload.default_mix();
-    let weights = [
-        (Function::Read, &mut mix.read),
-        (Function::Write, &mut mix.write),
-        (Function::Cas, &mut mix.cas),
-        (Function::Contains, &mut mix.contains),
-        (Function::Remove, &mut mix.remove),
-        (Function::Append, &mut mix.append),
-        (Function::Add, &mut mix.add),
-    ];
-    for (function, weight) in weights {
-        if !is_described(system, workload, &function) {
-            *weight = 0;
-        }
-    }
-    mix
-}
-
-/// Whether the scenario describes the operation that the weight of `f` stands for in a workload.
-fn is_described(system: &Description, workload: WorkloadKind, f: &Function) -> bool {
-    let has = |name: &str| system.client.is_some() || system.http.get(name).is_some();
-    match (workload, f) {
-        (WorkloadKind::Stream, Function::Write) => has("commit-offset"),
-        (WorkloadKind::Stream, Function::Contains) => has("committed-offset"),
-        (WorkloadKind::Watch, Function::Read) => true,
-        (WorkloadKind::Watch, Function::Cas) => has("batch"),
-        (WorkloadKind::Stream | WorkloadKind::UniqueIds, _) => true,
-        _ => workload.is_transactional() || has(f.name()),
     }
 }

@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use testimony_core::Value;
 use testimony_engine::finding::{Convergence, ReplicaState};
 use testimony_engine::scenario::own_test::FaultRequest;
-use testimony_engine::scenario::{ClientProgram, Description, External, OwnSystem, Setup};
+use testimony_engine::scenario::{
+    ClientProgram, Description, External, OPERATIONS, OwnSystem, Setup,
+};
 use testimony_engine::target::host::Host;
 use testimony_engine::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, ClientPlace, Cluster, ClusterNode,
@@ -254,6 +256,16 @@ impl OwnTarget {
                 "workload `{}` invokes `{name}`, which the client program does not offer: add it, \
                  choose another workload, or list the operations in [workload.mix]",
                 plan.workload.name
+            ));
+        }
+
+        let was_silent = plan.keys().offered.as_ref().is_some_and(BTreeSet::is_empty);
+        let called = plan.operations();
+        let is_missed = |name: &&&str| session.offers(name) && !called.iter().any(|f| f == **name);
+        if was_silent && let Some(name) = OPERATIONS.iter().find(is_missed) {
+            return Err(format!(
+                "the client program offers `{name}`, but did not answer `init` when it was asked \
+                 before the run: let it answer without a cluster, or choose with --workload"
             ));
         }
         Ok(())

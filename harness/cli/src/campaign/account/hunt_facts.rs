@@ -34,6 +34,9 @@ pub(crate) struct HuntFacts {
     /// The kinds of faults and the workloads that the hunt may draw.
     pub(crate) faults: Vec<String>,
     pub(crate) workloads: Vec<String>,
+    /// The operations that the user's client offers, and that none of those workloads calls.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) uncalled: BTreeSet<String>,
     /// The kinds of faults that could not take effect.
     pub(crate) dropped: BTreeSet<String>,
     /// The system calls for whose sake the power losses were dropped.
@@ -119,6 +122,7 @@ impl HuntFacts {
         self.refused_calls
             .extend(other.refused_calls.iter().cloned());
         self.left_out.extend(other.left_out.iter().cloned());
+        self.uncalled.extend(other.uncalled.iter().cloned());
         self.is_out_of_time |= other.is_out_of_time;
         self.trials.add(&other.trials);
         self.lacks_first_runs |= other.lacks_first_runs;

@@ -460,6 +460,7 @@ fn fault_rows(reach: &Reach) -> Vec<SummaryRow> {
 
     let mut rows = vec![row("faults", injected)];
     rows.extend(testimony_report::left_out(&facts.left_out).map(|text| row("left out", text)));
+    rows.extend(testimony_report::uncalled(&facts.uncalled).map(|text| row("not tested", text)));
     let calls = Vec::from_iter(facts.refused_calls.iter().cloned()).join(" and ");
     for kind in &facts.dropped {
         let text = if !calls.is_empty() && kind.parse().is_ok_and(FaultKind::is_of_power) {

@@ -26,7 +26,10 @@ use lab::LabChoice;
 /// code. The runs happen in a test environment ("lab"), which is chosen here if none is named.
 pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u8, Failure> {
     let mut output = Output::new("hunt", arguments)?;
-    let lab_choice = LabChoice::read(arguments, is_in_namespaces)?;
+    let mut lab_choice = LabChoice::read(arguments, is_in_namespaces)?;
+    if !arguments.dry_run {
+        lab_choice.ask_client()?;
+    }
     let mut setup = lab_choice.set_up_preferred_lab()?;
     if arguments.dry_run {
         return print_dry_run(arguments, &setup);

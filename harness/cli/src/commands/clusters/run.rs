@@ -28,6 +28,7 @@ use crate::commands::terminal;
 use crate::files::run_folder::RunFolder;
 use crate::files::runs::Runs;
 use crate::running::machine::{self, Draws};
+use crate::running::planning::offered::ask_client;
 use crate::running::planning::targets::info;
 use crate::running::planning::{overridden, require_faults, resolved, warn_of_unused_keys};
 use crate::running::runner::Runner;
@@ -48,8 +49,9 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let mut output = Output::new("run", arguments)?;
     let scenario = arguments.choice().scenario();
     arguments.choice().remark();
-    let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
+    let mut draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
     scenario_file::require_system(&draft)?;
+    ask_client(&mut draft, scenario.as_deref(), &arguments.overrides)?;
     arguments.warn_of_time_limit();
     sweep(
         arguments,

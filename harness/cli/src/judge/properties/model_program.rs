@@ -1,6 +1,6 @@
 //! Judges a history by the user's model program.
 
-mod process;
+pub(crate) mod process;
 mod program;
 
 use std::path::Path;

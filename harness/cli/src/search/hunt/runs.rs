@@ -281,7 +281,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         let would_pay = self
             .debts()
             .unpaid()
-            .any(|debt| debt.is_in(&settings, &faults));
+            .any(|debt| debt.is_in(&settings, &faults) || debt.is_called_by(plan));
         let time = plan.time.saturating_mul(2);
         (would_pay && time <= LONGER_TIME_MAX).then_some(time)
     }

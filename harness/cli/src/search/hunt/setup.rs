@@ -8,9 +8,7 @@ use std::time::Duration;
 
 use testimony_engine::hunt::{Debt, Hunt, Promises};
 use testimony_engine::plan::Choices;
-use testimony_engine::{
-    Draft, FaultKind, LabKind, NodeSource, PlanError, RunSpec, TargetInfo, WorkloadKind,
-};
+use testimony_engine::{Draft, FaultKind, LabKind, NodeSource, PlanError, RunSpec, TargetInfo};
 use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
@@ -173,12 +171,6 @@ impl<'a> HuntSetup<'a> {
         for sentence in &self.unused_keys {
             console::warn(sentence);
         }
-        for workload in self.left_out_workloads() {
-            console::warn(&format!(
-                "the scenario also describes the workload {workload}, which needs a hunt \
-                 of its own: --workload {workload}"
-            ));
-        }
         let file = self.scenario.as_ref();
         let file = file.map_or_else(String::new, |path| format!(" ({})", path.display()));
         let name = self.usual.system_name();
@@ -277,18 +269,6 @@ impl<'a> HuntSetup<'a> {
         ];
         keys.into_iter()
             .filter_map(|(key, is_set)| is_set.then_some(key))
-    }
-
-    /// The workloads that the scenario describes besides the one that the hunt runs. There are none
-    /// if the user has chosen that one.
-    pub(super) fn left_out_workloads(&self) -> Vec<WorkloadKind> {
-        let chosen = self.draft.workload.as_ref().and_then(|draft| draft.name);
-        let (Some(system), None) = (self.usual.description(), chosen) else {
-            return Vec::new();
-        };
-        let mut workloads = system.workloads();
-        workloads.retain(|workload| *workload != self.usual.workload.name);
-        workloads
     }
 
     /// The draft of the plan for one seed.

@@ -12,7 +12,8 @@ use crate::fault::FaultKind;
 use crate::hunt::Hunt;
 use crate::hunt::openings::Opening;
 use crate::hunt::recipe::{ROUND, RunRecipe};
-use crate::plan::{HuntKeys, Scenario, Values};
+use crate::plan::{HuntKeys, RunSpec, Scenario, Values};
+use crate::recording::summary::RunSummary;
 
 /// The name under which a run's settings have the size of its cluster.
 const NODES: &str = "nodes";
@@ -34,10 +35,13 @@ pub enum Debt {
         name: String,
         entry: String,
     },
+    /// A function of an operation that the user's system offers.
+    Operation(String),
 }
 
 impl Debt {
     /// Whether a run with these [settings](Hunt::settings_in) and these faults has it.
+    /// No setting or fault pays for an operation.
     pub fn is_in(&self, settings: &BTreeMap<String, String>, faults: &BTreeSet<String>) -> bool {
         match self {
             Debt::SomeFault => !faults.is_empty(),
@@ -46,7 +50,23 @@ impl Debt {
             Debt::Value { name, entry } => settings
                 .get(name)
                 .is_some_and(|value| Values::entry_has(entry, value)),
+            Debt::Operation(_) => false,
         }
+    }
+
+    /// Whether this is an operation, and a run with this summary has completed it.
+    pub fn is_completed_in(&self, summary: &RunSummary) -> bool {
+        let Debt::Operation(function) = self else {
+            return false;
+        };
+        let counts = summary.operations.get(function);
+        counts.is_some_and(|counts| counts.completed > 0)
+    }
+
+    /// Whether this is an operation that the plan's workload calls.
+    pub fn is_called_by(&self, plan: &RunSpec) -> bool {
+        let mut functions = plan.workload.name.functions().iter();
+        matches!(self, Debt::Operation(name) if functions.any(|f| f.name() == name))
     }
 }
 
@@ -57,6 +77,7 @@ impl fmt::Display for Debt {
             Debt::Failover => f.write_str("a failover"),
             Debt::Fault(kind) => write!(f, "`{kind}`"),
             Debt::Value { name, entry } => write!(f, "`{name} = {entry}`"),
+            Debt::Operation(function) => write!(f, "a completed `{function}`"),
         }
     }
 }
@@ -123,6 +144,7 @@ impl Hunt {
                 entry: entry.clone(),
             }));
         }
+        debts.extend(self.offered.functions().into_iter().map(Debt::Operation));
         debts
     }
 
@@ -190,7 +212,7 @@ impl Hunt {
 
     /// How many seeds of its round come before this one, apart from those with a `spared` opening.
     /// `None` if it has such an opening itself.
-    fn turn_of(&self, seed: u64, spared: &[Opening]) -> Option<usize> {
+    pub(super) fn turn_of(&self, seed: u64, spared: &[Opening]) -> Option<usize> {
         let takes_part = |seed: &u64| {
             let opening = RunRecipe::dealt(self.dealer(*seed)).opening;
             !spared.contains(&opening)

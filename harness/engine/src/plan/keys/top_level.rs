@@ -170,6 +170,11 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
         is_recorded: true,
         overlay: replace!(left_out),
     }
+    /// the operations that the client program announced before the run was planned
+    "offered": List(&Text) = r#"["read", "write"]"# {
+        is_recorded: true,
+        overlay: replace!(offered),
+    }
     /// the bytes, 32 to 60000, to which `write` and `cas` pad a value of a map or register on real
     /// servers. The history keeps the number. A run is broken if your server does not store such a
     /// text. With 0, a hunt pads no value either

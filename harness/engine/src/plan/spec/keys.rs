@@ -83,6 +83,10 @@ pub struct ScenarioKeys {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub left_out: BTreeSet<FaultKind>,
+    /// The operations that the client program announced before the run was planned. Empty if it did
+    /// not answer, although the workload depends on that.
+    #[doc(hidden)]
+    pub offered: Option<BTreeSet<String>>,
     /// The rules that define a finding.
     #[serde(skip_serializing_if = "is_default")]
     pub findings: FindingRules,

@@ -9,6 +9,7 @@ use testimony_systems::{fitting_choices, hunt_promises, targets};
 use crate::campaign::subject::Variety;
 use crate::commands::args::HuntArguments;
 use crate::running::machine::{self, Draws, LabSupport};
+use crate::running::planning::offered;
 use crate::running::planning::targets::info;
 use crate::running::scenario_file;
 use crate::search::hunt::USUAL_FLOOR;
@@ -54,6 +55,12 @@ impl<'a> LabChoice<'a> {
             draft,
             weaker_lab: &arguments.weaker_lab,
         })
+    }
+
+    /// Learns what the scenario's client program offers, if it has one.
+    pub(super) fn ask_client(&mut self) -> Result<(), Failure> {
+        let scenario = self.scenario.as_deref();
+        offered::ask_client(&mut self.draft, scenario, self.options.overrides)
     }
 
     /// Sets up the hunt in the named lab, or else in the strongest lab that supports the scenario

@@ -1,5 +1,7 @@
-//! The processes of a model program, which end when this program does, however it ends.
+//! The processes of a model program, or of a client program that is asked for its operations. They
+//! end when this program does, however it ends.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, PipeReader, Read};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
@@ -23,7 +25,7 @@ const STDERR_TIMEOUT: Duration = Duration::from_secs(2);
 const PIECE_BYTES: u64 = 1 << 16;
 
 /// A shell command in a process group of its own.
-pub(super) struct Process {
+pub(crate) struct Process {
     shell: Child,
     guard: Option<Child>,
     /// This channel disconnects when all of the command's standard error has been passed on.
@@ -33,9 +35,10 @@ pub(super) struct Process {
 impl Process {
     /// Starts a shell command with `streams` as its standard input and output, in `folder` or else
     /// in the current one. The command is killed if this program dies.
-    pub(super) fn start(
+    pub(crate) fn start(
         command: &str,
         folder: Option<&Path>,
+        variables: &BTreeMap<String, String>,
         streams: OwnedFd,
     ) -> io::Result<Self> {
         let (stderr_reader, stderr_writer) = io::pipe()?;
@@ -46,6 +49,7 @@ impl Process {
             builder.current_dir(folder);
         }
         let shell = builder
+            .envs(variables)
             .stdin(streams.try_clone()?)
             .stdout(streams)
             .stderr(stderr_writer)

@@ -1,5 +1,6 @@
 //! Talks to a model program: one line of JSON for each question and each answer.
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -54,7 +55,7 @@ impl ModelProgram {
         ours.set_read_timeout(Some(START_TIMEOUT))?;
         ours.set_write_timeout(Some(LINE_TIMEOUT))?;
         Ok(ModelProgram {
-            _process: Process::start(command, folder, theirs.into())?,
+            _process: Process::start(command, folder, &BTreeMap::new(), theirs.into())?,
             socket: BufReader::new(ours),
             asked: 0,
         })

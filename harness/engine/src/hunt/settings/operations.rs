@@ -1,0 +1,114 @@
+//! Has a hunt call every operation that the user's system offers.
+
+use std::collections::BTreeSet;
+
+use crate::hunt::Hunt;
+use crate::hunt::openings::OPENINGS;
+use crate::hunt::recipe::CallMix;
+use crate::hunt::run::Run;
+use crate::plan::draft::WorkloadDraft;
+use crate::plan::{PlanError, RunSpec, Scenario, TargetInfo};
+use crate::scenario::OPERATIONS;
+use crate::workload::{Mix, WorkloadKind};
+
+/// The workloads that call what the user's system offers, the usual one first. There are none if
+/// the user has chosen the calls.
+#[derive(Clone, Debug, Default)]
+pub(in crate::hunt) struct OfferedWorkloads(Vec<(WorkloadKind, Mix)>);
+
+impl OfferedWorkloads {
+    /// # Errors
+    /// If no workload can call an offered operation, so that the hunt could never pass.
+    pub(in crate::hunt) fn new(
+        scenario: &Scenario,
+        target: &TargetInfo,
+        usual: &RunSpec,
+    ) -> Result<Self, PlanError> {
+        // A promise or a level is about one kind of object, and may not hold for the others.
+        let is_chosen = scenario.draft.chooses_calls()
+            || scenario.draft.names_a_promise()
+            || scenario.keys.own_test.workload.is_some();
+        let Some(offer) = usual.offer().filter(|_| !is_chosen) else {
+            return Ok(Self::default());
+        };
+
+        let mut workloads = offer.workloads();
+        workloads.retain(|workload| {
+            let mut switched = scenario.clone();
+            switched.draft.workload = Some(draft_of(*workload, scenario));
+            switched.resolve(target).is_ok()
+        });
+
+        let mut left = offer.left_out_by(&workloads);
+        left.retain(|name| OPERATIONS.contains(&name.as_str()));
+        if !left.is_empty() {
+            return Err(PlanError::Own(format!(
+                "the client offers `{}`, which no workload can call in this scenario: add the \
+                 operations that go with it, or choose what to test with --workload",
+                Vec::from_iter(left).join("` and `")
+            )));
+        }
+        Ok(OfferedWorkloads(workloads))
+    }
+
+    /// The functions that their histories have.
+    pub(super) fn functions(&self) -> BTreeSet<String> {
+        let mut functions = BTreeSet::new();
+        for (kind, mix) in &self.0 {
+            if kind.is_transactional() {
+                functions.extend(kind.system_operations(mix));
+            } else {
+                functions.extend(kind.operations(mix).into_iter().map(|(name, _)| name));
+            }
+        }
+        functions
+    }
+}
+
+/// A workload with the other parameters of the scenario.
+fn draft_of((kind, mix): (WorkloadKind, Mix), scenario: &Scenario) -> WorkloadDraft {
+    WorkloadDraft {
+        name: Some(kind),
+        mix: Some(mix),
+        ..scenario.draft.workload.clone().unwrap_or_default()
+    }
+}
+
+impl Hunt {
+    /// The workloads that the hunt runs besides the usual one, because the system offers their
+    /// operations.
+    #[doc(hidden)]
+    pub fn further_workloads(&self) -> Vec<WorkloadKind> {
+        let further = self.offered.0.iter().skip(1);
+        further.map(|(kind, _)| *kind).collect()
+    }
+
+    /// The operations that the user's system offers, and that none of the hunt's workloads calls.
+    #[doc(hidden)]
+    pub fn uncalled_operations(&self) -> BTreeSet<String> {
+        match self.usual.offer() {
+            Some(offer) if !self.offered.0.is_empty() => offer.left_out_by(&self.offered.0),
+            _ => self.usual.uncalled_operations(),
+        }
+    }
+}
+
+impl Run<'_> {
+    /// Lets the offered workloads take turns. The usual one comes last, since the openings that
+    /// allow no other have it anyway.
+    pub(in crate::hunt) fn deal_offered_workload(&self, scenario: &mut Scenario) {
+        let workloads = &self.hunt.offered.0;
+        if workloads.len() < 2 {
+            return;
+        }
+        let mut spared = OPENINGS.to_vec();
+        spared.retain(|opening| !opening.row().calls.contains(&CallMix::Other));
+        let Some(turn) = self.hunt.turn_of(self.seed, &spared) else {
+            return;
+        };
+        let place = (turn + 1) % workloads.len();
+        if place > 0 {
+            scenario.draft.workload = Some(draft_of(workloads[place], &self.hunt.scenario));
+        }
+    }
+}
