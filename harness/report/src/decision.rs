@@ -29,6 +29,7 @@ pub use gaps::own_fault_name;
 use outcome::RunOutcome;
 pub use reason::NO_WRITE_READ;
 pub(crate) use reason::Reason;
+pub(crate) use reason::UPDATES_UNREAD;
 
 /// All that is known of a run. Start from [`Evidence::new`], and set what else is known.
 #[derive(Clone, Copy, Debug)]

@@ -266,13 +266,16 @@ impl<'a> Pairing<'a> {
         for (operation, caller) in self.operations.iter_mut().zip(self.callers) {
             operation.process = numbers[caller as usize];
         }
+        let mut warnings = Vec::new();
         if !self.drains.is_empty() {
             let initial = self.recording.header.initial.as_ref();
+            warnings = self.drains.undrained(&self.operations, initial);
             let indices = self.recording.events.iter().map(|event| event.index);
             self.operations = self.drains.unfold(self.operations, initial, indices);
         }
         let history = RecordedHistory::from_operations(self.operations).of_clients(clients);
-        (history, self.oddities.warnings())
+        warnings.extend(self.oddities.warnings());
+        (history, warnings)
     }
 
     fn origin(&self, index: usize) -> Origin {

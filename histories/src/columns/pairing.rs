@@ -217,6 +217,10 @@ impl ColumnPairing {
             return;
         }
         let initial = self.initial.as_ref();
+        let undrained = self
+            .drains
+            .undrained(self.history.expand().operations(), initial);
+        self.warnings.extend(undrained);
         self.history = self
             .drains
             .unfold_columns(&self.history, initial, self.events);

@@ -57,6 +57,15 @@ pub(crate) fn judge(file: &mut HistoryFile, limits: &Limits) -> Result<DetailedJ
         return Ok(original.detailed);
     }
 
+    if original.detailed.judgement.verdict.holds()
+        && let Some(why) = file.undrained_elements()
+    {
+        original
+            .detailed
+            .withdraw(Exhausted::because(Reason::Untested(why)));
+        return Ok(original.detailed);
+    }
+
     // The verdict stands, so it only remains to explain it as well as possible.
     let earlier_seconds = original.detailed.explain_seconds;
     let mut result = original.into_reported_judgement(file, limits);

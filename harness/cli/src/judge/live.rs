@@ -1,20 +1,18 @@
 //! Judges a history while it is still being written.
 
-use std::collections::HashMap;
-
 use anyhow::anyhow;
 use serde_json::Value as Json;
 use testimony_checker::stream::Tickets;
 use testimony_checker::transactions::{Follower, Question};
 use testimony_checker::{Stream, StreamLimits, StreamVerdict, Violation};
+use testimony_history::compact::{self, Action};
 use testimony_history::{
-    Event, EventReader, Format, Function, Header, Kind, Level, Micro, Model, OnlinePairing, Paired,
-    PlacedEvent, Property, Value,
+    EventReader, Format, Header, Level, Micro, Model, OnlinePairing, Outcome, Paired, PlacedEvent,
+    Property, Value,
 };
-use testimony_report::MANY;
 
 use crate::files::compression;
-use crate::files::history_file::untested::tests_enough;
+use crate::files::history_file::untested::{Access, TestedUpdates, Told, has_updated};
 use crate::files::reading::initial;
 use crate::files::reading::options::Reading;
 use crate::shell::console;
@@ -30,11 +28,9 @@ pub(crate) struct Live {
     judge: Option<Judge>,
     /// How many operations have completed so far.
     completed: u64,
-    shows_an_update: bool,
-    /// How many completed updates have no answer of their own.
-    updates: u64,
-    /// How many of them each key has had since its last answer.
-    unread_updates: HashMap<Option<Value>, u64>,
+    tested: TestedUpdates<Value>,
+    /// Whether a queue was drained. Only the full check knows what a drain has left behind.
+    has_drain: bool,
     /// Whether a named process has made a call. Only the full check takes such calls into account.
     pub(crate) has_named_calls: bool,
 }
@@ -75,9 +71,8 @@ impl Live {
             reader: EventReader::new(),
             judge: None,
             completed: 0,
-            shows_an_update: false,
-            updates: 0,
-            unread_updates: HashMap::new(),
+            tested: TestedUpdates::new(),
+            has_drain: false,
             has_named_calls: false,
         }
     }
@@ -85,35 +80,6 @@ impl Live {
     /// The header, once it has been read.
     pub(crate) fn header(&self) -> Option<&Header> {
         self.reader.header()
-    }
-
-    /// Counts the updates that no answer has followed yet. If unsure it counts too many, which only
-    /// costs a full check.
-    fn count_unread_updates(&mut self, event: &Event) {
-        if event.kind != Kind::Ok {
-            return;
-        }
-        match event.f {
-            Function::Txn => {}
-            Function::Dequeue
-                if event
-                    .value
-                    .as_ref()
-                    .is_some_and(|value| *value != Value::Null) =>
-            {
-                if let Some(unread) = self.unread_updates.get_mut(&event.key) {
-                    *unread = unread.saturating_sub(1);
-                }
-            }
-            Function::Read | Function::Dequeue | Function::Cas | Function::Acquire => {
-                self.unread_updates.remove(&event.key);
-            }
-            _ if event.result.is_some() => drop(self.unread_updates.remove(&event.key)),
-            _ => {
-                self.updates += 1;
-                *self.unread_updates.entry(event.key.clone()).or_default() += 1;
-            }
-        }
     }
 
     /// Parses the next bytes of the history, and passes their events to the check.
@@ -126,12 +92,7 @@ impl Live {
         }
         self.reader.feed(bytes);
         while let Some(event) = self.next_event(bytes)? {
-            let initial = self
-                .reader
-                .header()
-                .and_then(|header| header.initial.as_ref());
-            self.shows_an_update = self.shows_an_update || shows_an_update(&event.event, initial);
-            self.count_unread_updates(&event.event);
+            self.has_drain |= event.event.f.is_drain();
             self.has_named_calls |= self.reading.is_named_call(&event.event);
             let judge = self.judge()?;
             let pushed = judge.pairing.push(event, &mut judge.paired);
@@ -197,11 +158,7 @@ impl Live {
             property: judge.property,
             operations: judge.pairing.operations(),
             completed: self.completed,
-            is_surely_tested: (self.shows_an_update || judge.pairing.operations() < MANY)
-                && tests_enough(
-                    self.updates - self.unread_updates.values().sum::<u64>(),
-                    self.updates,
-                ),
+            is_surely_tested: self.tested.are_enough() && !self.has_drain,
             keys,
             verdict,
         })
@@ -233,6 +190,9 @@ impl Live {
         paired: Result<(), testimony_history::HistoryError>,
     ) -> Result<(), Failure> {
         if let Some(judge) = &mut self.judge {
+            for event in &judge.paired {
+                measure(event, &mut self.tested);
+            }
             self.completed += match &mut judge.check {
                 OnlineCheck::Objects(stream, tickets) => tickets.tell(stream, &mut judge.paired),
                 OnlineCheck::Transactions(follower) => follower.tell(&mut judge.paired),
@@ -350,22 +310,40 @@ fn follow_transactions(
     Ok(OnlineCheck::Transactions(Box::new(follower)))
 }
 
-/// Whether an answer differs from what an untouched object would give. If unsure it returns false,
-/// which only costs a full check.
-fn shows_an_update(event: &Event, initial: Option<&Value>) -> bool {
-    let is_new = |value: &Value| {
-        let is_empty = matches!(value, Value::List(elements) if elements.is_empty());
-        !is_empty && !matches!(value, Value::Null | Value::Int(0)) && Some(value) != initial
+/// Adds a completed operation to the measure of what is tested.
+fn measure(event: &Paired, tested: &mut TestedUpdates<Value>) {
+    let Paired::End {
+        call,
+        outcome: Outcome::Completed(answer),
+        ..
+    } = event
+    else {
+        return;
     };
-    match (&event.f, &event.value) {
-        _ if event.kind != Kind::Ok => false,
-        (Function::Txn, Some(steps)) => {
-            let mut steps = Micro::decode(steps).into_iter().flatten();
-            steps.any(|step| step.verb.reads() && is_new(&step.value))
+    let mut add = |key, has_updated, told| {
+        tested.add(Access {
+            key,
+            has_updated,
+            told,
+            called: 0,
+            returned: 0,
+        });
+    };
+
+    match Action::of_call(&call.f) {
+        Some(Action::Txn) => {
+            for step in call.value.iter().filter_map(Micro::decode).flatten() {
+                let reads = step.verb.reads();
+                let told = if reads { Told::State } else { Told::Nothing };
+                add(Some(step.key), !reads, told);
+            }
         }
-        (Function::Read | Function::Dequeue, Some(value)) => is_new(value),
-        (Function::Cas, _) => event.swapped != Some(false),
-        (f, _) => *f == Function::Acquire || event.result.as_ref().is_some_and(is_new),
+        Some(action) => {
+            let (fate, value) = compact::completed(answer);
+            let told = Told::by(action, fate, value.map(|value| *value == Value::Null));
+            add(call.key.clone(), has_updated(action, fate), told);
+        }
+        None => {}
     }
 }
 

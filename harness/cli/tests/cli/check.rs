@@ -1,6 +1,6 @@
 //! `testimony check` and the other commands on files, called as a person calls them.
 
-use crate::program::{command, file, testimony};
+use crate::program::{command, file, testimony, typed};
 use serde_json::Value;
 
 const LINEARIZABLE: &str = r#"{"testimony":1,"model":"register"}
@@ -319,4 +319,65 @@ fn a_file_that_cannot_be_read_takes_nothing_from_what_is_said_of_the_others() {
     );
     let answer = check("stale.jsonl").exits_with(1).complains(&["absent"]);
     assert!(answer.stdout.contains("\"illegal\""), "{}", answer.stdout);
+}
+
+/// A history of calls that follow each other. Each is a function, its outcome, and further fields.
+fn in_sequence(model: &str, calls: &[(&str, &str, &str)]) -> String {
+    let mut text = format!("{{\"testimony\":1,\"model\":\"{model}\"}}\n");
+    for (process, (f, outcome, fields)) in calls.iter().enumerate() {
+        let is_update = matches!(*f, "add" | "enqueue");
+        let (called, ended) = if is_update {
+            (*fields, "")
+        } else {
+            ("", *fields)
+        };
+        text += &format!(
+            "{{\"process\":{process},\"type\":\"invoke\",\"f\":\"{f}\"{called}}}\n\
+             {{\"process\":{process},\"type\":\"{outcome}\",\"f\":\"{f}\"{ended}}}\n"
+        );
+    }
+    text
+}
+
+#[test]
+fn one_update_passes_only_if_it_is_read_afterwards_also_when_followed() {
+    let folder = tempfile::tempdir().unwrap();
+    let add = ("add", "ok", r#","value":1"#);
+    for (calls, code) in [
+        ([add, ("read", "ok", r#","value":[1]"#)], 0),
+        ([add, ("read", "info", "")], 4),
+        ([("read", "ok", r#","value":[]"#), add], 4),
+    ] {
+        file(folder.path(), "set.jsonl", in_sequence("set", &calls));
+        typed(folder.path(), "check set.jsonl").exits_with(code);
+        typed(folder.path(), "check --follow --until-quiet 10ms set.jsonl").exits_with(code);
+    }
+}
+
+#[test]
+fn a_drain_that_leaves_acknowledged_elements_behind_is_no_pass() {
+    let folder = tempfile::tempdir().unwrap();
+    let one = ("enqueue", "ok", r#","value":1"#);
+    let two = ("enqueue", "ok", r#","value":2"#);
+    let short = ("drain", "ok", r#","value":[1]"#);
+    let cases: [(&[(&str, &str, &str)], i32); 9] = [
+        (&[one, two, ("drain", "ok", r#","value":[1,2]"#)], 0),
+        (&[one, two, short], 3),
+        (&[one, two, short, ("dequeue", "ok", r#","value":null"#)], 1),
+        (&[one, two, short, ("dequeue", "ok", r#","value":2"#)], 0),
+        (&[one, two, ("dequeue", "info", ""), short], 0),
+        (&[one, two, ("drain", "info", ""), short], 0),
+        (&[one, two, short, ("drain", "info", "")], 3),
+        (&[one, ("enqueue", "info", r#","value":2"#), short], 0),
+        (&[one, short, two], 0),
+    ];
+    for (calls, code) in cases {
+        file(folder.path(), "queue.jsonl", in_sequence("queue", calls));
+        typed(folder.path(), "check queue.jsonl").exits_with(code);
+        typed(
+            folder.path(),
+            "check --follow --until-quiet 10ms queue.jsonl",
+        )
+        .exits_with(code);
+    }
 }

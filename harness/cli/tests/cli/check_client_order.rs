@@ -123,7 +123,7 @@ fn a_session_goes_on_after_an_unknown_outcome() {
         "'f':'read','key':'n' -> 'value':null",
     ];
     checks(&history(KV, &objects(own)), "--promise causal", 1, &[]);
-    checks(&history(KV, &objects(unknown)), "--promise causal", 0, &[]);
+    checks(&history(KV, &objects(unknown)), "--promise causal", 4, &[]);
     let transactions = |missed| {
         [
             call(6, 1, 2, "ok", "'f':'append','key':'m','value':1"),
@@ -131,7 +131,7 @@ fn a_session_goes_on_after_an_unknown_outcome() {
             call(6, 5, 6, "ok", missed),
         ]
     };
-    for (read, code) in [(own, 1), (unknown, 0)] {
+    for (read, code) in [(own, 1), (unknown, 4)] {
         let text = history(r#""model":"txn""#, &transactions(read));
         checks(&text, "--level read-atomic", code, &[]);
     }
@@ -209,6 +209,7 @@ fn elles_other_names_are_taken() {
     let stale = [
         call(1, 1, 2, "ok", "'f':'append','key':'m','value':1"),
         call(2, 3, 4, "ok", "'f':'read','key':'m' -> 'value':[]"),
+        call(3, 5, 6, "ok", "'f':'read','key':'m' -> 'value':[1]"),
     ];
     let text = history(r#""model":"txn""#, &stale);
     checks(&text, "-c strict-1SR", 1, &["false"]);

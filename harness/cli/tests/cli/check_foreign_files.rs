@@ -122,7 +122,7 @@ fn an_error_that_is_an_answer_counts() {
     let gone = ["0 invoke write 2", "0 ok write 2", "1 invoke read nil"];
     let gone = |error: &str| edn(&gone) + &edn(&[&format!("1 fail read nil :error {error}")]);
     check(&gone("[:key-does-not-exist \"k\"]"), "", 1, &["read null"]);
-    check(&gone(":leader-not-found"), "", 0, &[]);
+    check(&gone(":leader-not-found"), "", 4, &[]);
     let lost = [
         "0 invoke enqueue 7",
         "0 ok enqueue 7",
@@ -449,7 +449,11 @@ fn a_printed_reading_gives_the_same_verdict_until_it_is_corrected() {
 #[test]
 fn no_reading_makes_the_program_panic() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    file(folder.path(), "h", table(USUAL, &["0,put,a,5,ok"]));
+    file(
+        folder.path(),
+        "h",
+        table(USUAL, &["0,put,a,5,ok", "0,get,a,5,ok"]),
+    );
     let deep = format!("absent = {}{}", "[".repeat(5_000), "]".repeat(5_000));
     for (reading, code) in [
         ("absent = nan\nunwrap = 99999999999\nignore = []", 2),
@@ -539,17 +543,17 @@ fn a_cas_that_finds_no_key_has_found_null() {
     ];
     let write = ["0 invoke write 2", "0 ok write 2"];
     check(&(edn(&write) + &edn(&cas)), "", 1, &["null"]);
-    check(&(edn(&write) + &edn(&cas)), "--failed-cas silent", 0, &[]);
+    check(&(edn(&write) + &edn(&cas)), "--failed-cas silent", 4, &[]);
     check(
         &(edn(&cas) + &edn(&write)),
         "",
-        0,
+        4,
         &["1 found another value"],
     );
     check(
         &(edn(&cas) + &edn(&write)),
         "--initial 1",
-        0,
+        4,
         &["1 says nothing"],
     );
     let zero = edn(&["1 invoke read nil", "1 ok read 0"]) + &edn(&cas);
@@ -797,7 +801,7 @@ fn answers_are_taken_out_of_results_and_completions_find_their_calls() {
     };
     check(&wrapped(r#"{"Ok":5}"#), "", 0, &["2 completed"]);
     check(&wrapped(r#"{"Ok":null}"#), "", 1, &[]);
-    check(&wrapped(r#"{"Err":"timeout"}"#), "", 0, &["1 left out"]);
+    check(&wrapped(r#"{"Err":"timeout"}"#), "", 4, &["1 left out"]);
     let missing = records(&[r#""op":"get","out":{"exists":false},"ok":true"#]);
     check(&missing, "", 0, &["1 completed"]);
     let by_id = |read: u8| {

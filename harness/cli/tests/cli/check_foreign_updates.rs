@@ -22,8 +22,8 @@ fn a_wrong_no_does_not_pass() {
     let columns = "client,op,key,old,value,status";
     let cas = |row: &str| table(columns, &["0,put,a,,4,ok", row]);
     check(&cas("1,cas,a,4,5,412"), "", 3, &["412=refused"]);
-    check(&cas("1,cas,a,3,5,412"), "", 0, &[]);
-    check(&cas("1,cas,a,4,5,not leader"), "", 0, &[]);
+    check(&cas("1,cas,a,3,5,412"), "", 4, &[]);
+    check(&cas("1,cas,a,4,5,not leader"), "", 4, &[]);
     check(&cas("1,del,a,,,no such key"), "", 1, &[]);
     check(&cas("1,del,b,,,no such key"), "", 0, &[]);
 }
@@ -71,14 +71,14 @@ fn a_put_with_a_condition_is_a_comparison() {
         )
     };
     check(&tagged("e1"), "", 3, &["\"if_match\""]);
-    check(&tagged("e2"), "", 0, &[]);
+    check(&tagged("e2"), "", 4, &[]);
 }
 
 #[test]
 fn a_condition_that_is_not_read_forbids_a_pass_that_it_may_change() {
     let puts = |name: &str, conditions: [&str; 3]| {
         let rows = [0, 1, 2].map(|at| format!("{at},put,a,{},{},1", at + 4, conditions[at]));
-        let rows = rows.each_ref().map(String::as_str);
+        let rows = [&*rows[0], &rows[1], &rows[2], "0,get,a,6,,1"];
         table(&format!("client,op,key,value,{name},ok"), &rows)
     };
     for (name, wrong, code, right) in [
@@ -288,7 +288,7 @@ fn our_own_format_drops_no_answer_silently() {
         check(
             &history("\"result\":17"),
             options,
-            0,
+            4,
             &["line 3", "not judged"],
         );
     }
@@ -328,9 +328,9 @@ fn conditions_and_answers_count_inside_options_and_wrappers() {
         (r#""options":{"expected":"x"}"#, 1),
         (r#""options":{"expected":"y"}"#, 0),
         (r#""headers":{"If-None-Match":"*"}"#, 1),
-        (r#""headers":{"Accept":"*"}"#, 0),
+        (r#""headers":{"Accept":"*"}"#, 4),
         (r#""overwrite":false"#, 3),
-        (r#""overwrite":true"#, 0),
+        (r#""overwrite":true"#, 4),
     ] {
         check(&second(rest), "", code, &[]);
     }

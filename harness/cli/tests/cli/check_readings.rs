@@ -82,18 +82,21 @@ fn what_was_understood_stands_in_one_line() {
     let line = "read as cas-register with 2 keys from pairs [key value], starting as null; failed \
                 cas: 1 says nothing; clients: writer is p0 (--not-client NAME leaves one out); 1 \
                 completed, 1 failed, 1 unknown";
-    says(&keyed, &[], 0, &[line]);
+    says(&keyed, &[], 4, &[line]);
     says(
         &keyed,
         &["--json"],
-        0,
+        4,
         &["\"understood\":{\"model\":\"cas-register\",\"keys\":2,"],
     );
 }
 
 #[test]
 fn next_to_nothing_completed_is_no_pass() {
-    let mut events = vec!["0 invoke write 1".to_owned(), "0 ok write 1".to_owned()];
+    let mut events = vec![
+        "0 invoke cas [nil 1]".to_owned(),
+        "0 ok cas [nil 1]".to_owned(),
+    ];
     for process in 1..20 {
         events.push(format!("{process} invoke write 2"));
         events.push(format!("{process} info write 2"));
@@ -111,6 +114,8 @@ fn a_store_that_was_not_empty_is_accused_of_nothing() {
         "0 ok read 0",
         "0 invoke write 1",
         "0 ok write 1",
+        "0 invoke read nil",
+        "0 ok read 1",
     ]);
     let hint = "Linearizable if it started as 0: `--initial 0`.";
     says(&read_zero, &[], 3, &["UNDECIDED", hint]);

@@ -38,6 +38,12 @@ fn native(header: &str, operations: &[&str]) -> String {
     format!("{{\"testimony\":1,{header}}}\n") + &events(operations, |at| at.to_string())
 }
 
+const WRITTEN_AND_READ: [&str; 4] = [
+    "0 invoke write 1",
+    "0 ok write 1",
+    "0 invoke read nil",
+    "0 ok read 1",
+];
 const STALE: [&str; 3] = ["0 write 1", "0 write 2", "1 read 1"];
 
 #[test]
@@ -293,8 +299,8 @@ fn no_answer_of_an_update_is_dropped() {
         ("counter", "result", "add,1,1 get,,1", 0),
         ("set", "result", "add,p,1 add,p,1", 3),
         ("set", "added", "add,p,true add,q,false", 3),
-        ("set", "result", "add,1,1 add,1,0 add,0,1", 0),
-        ("set", "result", "add,p,0 add,q,0", 0),
+        ("set", "result", "add,1,1 add,1,0 add,0,1", 4),
+        ("set", "result", "add,p,0 add,q,0", 4),
         ("set", "result", "add,1, remove,1, contains,1,1", 1),
         (
             "set",
@@ -304,8 +310,8 @@ fn no_answer_of_an_update_is_dropped() {
         ),
         ("log", "offset", "append,p,1 append,q,0", 3),
         ("log", "result", "append,p,1 append,q,2 append,r,2", 3),
-        ("log", "result", "append,p,1 append,q,2", 0),
-        ("log", "offset", "append,p,0 append,q,512", 0),
+        ("log", "result", "append,p,1 append,q,2", 4),
+        ("log", "offset", "append,p,0 append,q,512", 4),
         ("log", "offset", "append,p,0 append,q,1", 0),
         (
             "cas-register",
@@ -371,16 +377,16 @@ fn no_write_passes_on_a_replaced_version_or_a_broken_null() {
     for (history, code) in [
         ("put,p,,e1 put,q,,e2 put,r,e1,e3", 3),
         ("put,p,, get,p,,e1 put,q,, put,r,e1,", 3),
-        ("put,p,,e1 put,q,,e2 put,r,e2,e3", 0),
-        ("put,p,,e1 put,q,,e2 put,p,,e1 put,r,e1,e3", 0),
+        ("put,p,,e1 put,q,,e2 put,r,e2,e3", 4),
+        ("put,p,,e1 put,q,,e2 put,p,,e1 put,r,e1,e3", 4),
     ] {
         check(&rows("op,value,if_match,etag", history), "", code, &[]);
     }
     let plain = r#""op":"put","value":1,"ok":true"#;
     let null = r#""op":"put","value":2,"ok":true,"old":null"#;
     check(&records(&[plain, null]), "", 3, &["null in \"old\""]);
-    check(&records(&[null, plain]), "", 0, &[]);
-    check(&records(&[null, null]), "", 0, &[]);
+    check(&records(&[null, plain]), "", 4, &[]);
+    check(&records(&[null, null]), "", 4, &[]);
 }
 
 #[test]
@@ -467,7 +473,7 @@ fn an_entry_for_a_field_that_no_record_has_is_an_error() {
         "json",
         records(&[r#""op":"put","value":1,"ok":true"#, put]),
     );
-    file(at, "edn", edn(&["0 invoke write 1", "0 ok write 1"]));
+    file(at, "edn", edn(&WRITTEN_AND_READ));
     file(at, "native", native(r#""model":"register""#, &STALE));
     for entry in [
         "updates.previous = 'before.date'",
@@ -483,7 +489,7 @@ fn an_entry_for_a_field_that_no_record_has_is_an_error() {
         }
     }
     let done = edn(&["0 invoke write 1", "0 stored write 1"]);
-    check(&done, "--outcomes stored=completed", 0, &[]);
+    check(&done, "--outcomes stored=completed", 4, &[]);
     file(at, "r", "updates.previous = 'before.data'");
     typed(at, "check json --reading r").exits_with(1);
     typed(at, "check edn json --reading r").says(&["PASS", "VIOLATION"]);
@@ -495,7 +501,7 @@ fn a_word_may_go_unused_and_a_misspelt_one_leaves_the_real_one_unknown() {
     let at = folder.path();
     let calm = ["0 write 1", "1 read 1"];
     file(at, "csv", rows("op,value", "put,1 get,1"));
-    file(at, "edn", edn(&["0 invoke write 1", "0 ok write 1"]));
+    file(at, "edn", edn(&WRITTEN_AND_READ));
     file(at, "native", native(r#""model":"register""#, &calm));
     let words = [
         "operations.ping = 'skip'",
@@ -582,7 +588,7 @@ fn a_converted_file_knows_no_more_of_its_start_than_the_original() {
     file(
         at,
         "filled",
-        events(&["0 read 4", "0 write 5"], |at| at.to_string()),
+        events(&["0 read 4", "0 write 5", "0 read 5"], |at| at.to_string()),
     );
     file(at, "stale", events(&STALE, |at| at.to_string()));
     for (original, code) in [
@@ -631,7 +637,7 @@ fn a_line_that_may_hold_operations_is_not_left_out() {
     check(
         &format!("{header}\n{writes}{fault}\n"),
         "",
-        0,
+        4,
         &["2 left out"],
     );
 }
@@ -646,7 +652,7 @@ fn a_log_has_keys_under_any_logger() {
     ];
     for logger in ["jepsen.util -", "jepsen.print:"] {
         let log = events.map(|event| format!("INFO  {logger} 0 {event}\n"));
-        check(&log.concat(), "", 0, &[]);
+        check(&log.concat(), "", 4, &[]);
     }
 }
 

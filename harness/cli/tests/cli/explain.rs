@@ -306,6 +306,8 @@ fn a_linearizable_history_is_explained_by_an_order() {
             (0, "info", "add", ""),
             (2, "invoke", "add", ",\"value\":-2"),
             (2, "ok", "add", ""),
+            (1, "invoke", "read", ""),
+            (1, "ok", "read", ",\"value\":3"),
         ],
     );
     let said = run_on(&["explain"], "h.jsonl", &counter, 0).stdout;

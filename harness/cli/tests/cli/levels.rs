@@ -111,7 +111,7 @@ fn every_format_tells_the_same_write_skew() {
         run("check h --level serializable")
             .exits_with(1)
             .says(&["Write skew", "without real time"]);
-        run("check h --level strong-session-snapshot-isolation").exits_with(0);
+        run("check h --level strong-session-snapshot-isolation").exits_with(4);
         run("convert h h.edn").exits_with(0);
         run("check h.edn --level strict-serializable")
             .exits_with(2)
@@ -143,7 +143,7 @@ fn a_folder_of_cobra_logs_is_one_history() {
         folder.path(),
         "check . --level strong-session-snapshot-isolation",
     )
-    .exits_with(0);
+    .exits_with(4);
 }
 
 #[test]
@@ -278,18 +278,19 @@ fn a_key_is_absent_only_after_a_delete() {
     let gone = transaction(0, delete, delete);
     let absent = transaction(1, read, read);
     let strict = "--level strict-serializable";
-    let legal = [&*first, &gone, &absent, &second, &gone, &absent].concat();
+    let seen = transaction(1, read, r#"["r","x",1]"#);
+    let legal = [&*first, &seen, &gone, &absent, &second, &gone, &absent].concat();
     check(jsonl(&legal), strict).exits_with(0);
     check(jsonl(&legal.replace(delete, r#"["w","x",null]"#)), strict).exits_with(0);
     check(jsonl(&legal), "--follow --until-quiet 50ms").exits_with(0);
     let stale = jsonl(&[&*first, &gone, &second, &absent, &gone].concat());
     check(&stale, strict).exits_with(1).says(&["Stale read"]);
-    check(&stale, "--level serializable").exits_with(0);
+    check(&stale, "--level serializable").exits_with(4);
     let back = [&*first, &gone, &transaction(1, read, r#"["r","x",1]"#)].concat();
     check(jsonl(&back), strict)
         .exits_with(1)
         .says(&["which T2 deleted afterwards"]);
-    for (end, code) in [("info", 0), ("fail", 1)] {
+    for (end, code) in [("info", 4), ("fail", 1)] {
         let events = [&*first, &gone.replace(" ok", &format!(" {end}")), &absent].concat();
         check(jsonl(&events), strict).exits_with(code);
     }
@@ -375,7 +376,7 @@ fn elles_predicate_histories_start_from_their_init() {
     let ways: [&dyn Fn(&str) -> String; 2] = [&str::to_owned, &|value| format!("[7 {value}]")];
     for placed in ways {
         check(history(&serial, placed), "--level strict-serializable").exits_with(0);
-        check(history(&skewed, placed), "--level snapshot-isolation").exits_with(0);
+        check(history(&skewed, placed), "--level snapshot-isolation").exits_with(4);
         check(history(&skewed, placed), "--level serializable")
             .exits_with(1)
             .says(&["Write skew on a predicate (G2)", "deleted key"]);

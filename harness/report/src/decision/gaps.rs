@@ -92,21 +92,27 @@ fn recording_differs(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     }]
 }
 
-/// Rules out a pass if no answer in the history shows an update, since such a history keeps every
-/// property.
+/// Rules out a pass if the history has tested too few updates, by the measure of `check`.
 fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
-    let tells_nothing = evidence.warnings.contains(&Warning::NothingTold);
-    let has_no_update = evidence.warnings.contains(&Warning::NoUpdateCompleted);
-    let reason = if evidence.plan.keys().shrunk {
+    let plan = evidence.plan;
+    let has_program = plan.workload_program().is_some();
+    // A crash may need no read, so shrunk and listed calls are judged by their shortcomings. Those
+    // also have the better reason for a run that completed nothing.
+    let is_measured = plan.has_history()
+        && !plan.keys().shrunk
+        && plan.script.is_none()
+        && (has_program || evidence.summary.completed() > 0);
+
+    let reason = if !is_measured {
         return Vec::new();
-    } else if evidence.has_transactions && tells_nothing {
-        Reason::NoWriteObserved
-    } else if evidence.plan.workload_program().is_some() && has_no_update {
+    } else if has_program && evidence.warnings.contains(&Warning::NoUpdateCompleted) {
         Reason::NoUpdate
-    } else if evidence.plan.workload_program().is_some() && tells_nothing {
-        Reason::NoCompletedRead
-    } else {
+    } else if !evidence.warnings.contains(&Warning::NothingTold) {
         return Vec::new();
+    } else if evidence.has_transactions {
+        Reason::NoWriteObserved
+    } else {
+        Reason::UpdatesUnread
     };
     vec![Gap::thin(Proof::Calls, reason)]
 }

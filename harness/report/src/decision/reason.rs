@@ -10,7 +10,11 @@ use super::findings;
 use crate::words::phrase;
 
 /// The sentence for a history of transactions that is legal only because no write was ever read.
-pub const NO_WRITE_READ: &str = "No read shows any write, so nothing was tested.";
+pub const NO_WRITE_READ: &str = "No read shows any write, or too few writes are read afterwards, \
+    so nothing was tested.";
+/// The same for a history of objects.
+pub(crate) const UPDATES_UNREAD: &str = "Next to nothing was tested, since an update counts only \
+    if its key is read afterwards. End the history with a read of each key.";
 
 #[derive(Clone, Debug)]
 pub(crate) enum Reason {
@@ -24,7 +28,7 @@ pub(crate) enum Reason {
     },
     NoWriteObserved,
     NoUpdate,
-    NoCompletedRead,
+    UpdatesUnread,
     TooFewResultsJudged,
     TooLittleTimeJudged,
     /// Too few calls completed in a run that had to lower its load.
@@ -93,9 +97,7 @@ impl fmt::Display for Reason {
             Reason::NoUpdate => {
                 f.write_str("The history has no completed update. Record some, or remove `model`.")
             }
-            Reason::NoCompletedRead => {
-                f.write_str("The history has no completed reads. Record some, or remove `model`.")
-            }
+            Reason::UpdatesUnread => f.write_str(UPDATES_UNREAD),
             Reason::TooFewResultsJudged => f.write_str(
                 "`findings.excuses` left less than a tenth of the results after the first fault \
                  to judge: shorten its `for`, or lengthen `nemesis.gap`.",

@@ -3,11 +3,11 @@
 use testimony_checker::Standing;
 use testimony_core::{Model, Warning};
 
-use crate::decision::NO_WRITE_READ;
+use crate::decision::{NO_WRITE_READ, UPDATES_UNREAD};
 use crate::findings::report::Report;
 use crate::words::phrase;
 
-/// With this many calls or more, a tenth of them has to complete, and one has to get an answer.
+/// With this many calls or more, a tenth of them has to complete.
 pub const MANY: u64 = 20;
 
 /// Whether too few of the called operations completed for a pass. `least` is the share that has to
@@ -71,11 +71,7 @@ impl Report<'_> {
                 phrase::count(*operations)
             )),
             Warning::NothingTold if self.model == Model::Txn => Some(NO_WRITE_READ.to_owned()),
-            Warning::NothingTold => Some(
-                "Next to nothing was tested, since an update counts only if its key is read afterwards. \
-                 End the history with a read of each key."
-                    .to_owned(),
-            ),
+            Warning::NothingTold => Some(UPDATES_UNREAD.to_owned()),
             _ => None,
         })
     }

@@ -293,6 +293,7 @@ pub fn is_said(warning: &Warning) -> bool {
                 | Warning::NoClients
                 | Warning::NothingTold
                 | Warning::NoUpdateCompleted
+                | Warning::Undrained { .. }
                 | Warning::Records { .. }
                 | Warning::TimesCountedFrom { .. }
                 | Warning::Example { .. }

@@ -181,7 +181,7 @@ pub enum Warning {
         /// The first few unread field names.
         names: Vec<Arc<str>>,
     },
-    /// No completed operation has an answer, so any order explains the history.
+    /// The answers could have contradicted next to no update.
     NothingTold,
     /// Times were made smaller after reading, so that people see them from the first event.
     TimesCountedFrom {
@@ -237,6 +237,15 @@ pub enum Warning {
     },
     /// Operations completed, and none of them is an update.
     NoUpdateCompleted,
+    /// The last drain of a queue has not returned elements that nothing else can have taken.
+    Undrained {
+        /// The queue's key, if the history has several queues.
+        key: Option<Value>,
+        /// The line of the drain's call.
+        line: u32,
+        /// How many elements are missing.
+        missing: u64,
+    },
     /// The header says that this part of a recording is not in the history.
     NotJudged(Arc<str>),
     /// An entry of a reading, or an option, applies to no record.
@@ -462,6 +471,12 @@ impl Warning {
             Warning::NoUpdateCompleted => {
                 f.write_str("no update completed, so only reads were tested")
             }
+            Warning::Undrained { line, missing, .. } => write!(
+                f,
+                "the drain in line {line} has not returned {missing} of the acknowledged \
+                 elements, which are lost or untested; if it ended because the queue was empty, \
+                 record a dequeue of null after it"
+            ),
             // The reader had to make up process numbers, which appear nowhere in the file.
             Warning::NoClients => {
                 f.write_str("no field names the client, so the processes are not the file's")

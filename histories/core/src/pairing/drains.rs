@@ -5,7 +5,8 @@
 //! long as it did, each after the one before it ([`Operation::after`]). Dequeues at its return
 //! would accuse a correct queue whose other clients dequeued meanwhile; dequeues without an order
 //! would miss a queue that is out of order. That the queue was empty in the end it does not say:
-//! another client may have enqueued, and most drains stop at the first error.
+//! another client may have enqueued, and most drains stop at the first error. So the elements that
+//! it leaves behind are no violation, but [`Drains::undrained`] keeps such a history from passing.
 //!
 //! A drain that never returned may have taken every element that was possibly enqueued and not
 //! certainly dequeued, so it becomes that many dequeues of unknown outcome. These may take effect
@@ -19,6 +20,7 @@ use rustc_hash::FxHashMap;
 use crate::compact::CompactHistory;
 use crate::events::event::{Answer, Call};
 use crate::events::place::index32;
+use crate::events::recording::Warning;
 use crate::models::function::Function;
 use crate::operations::history::{Operation, Origin, Outcome, Position, RecordedHistory};
 use crate::value::Value;
@@ -91,6 +93,29 @@ impl Drains {
         CompactHistory::of(history.model(), &unfolded)
     }
 
+    /// A warning for each queue whose last completed drain has left elements behind that were
+    /// acknowledged before its call, and that no other call has taken or may have taken. O(n).
+    pub fn undrained(&self, operations: &[Op], initial: Option<&Value>) -> Vec<Warning> {
+        let mut queues = FxHashMap::default();
+        for drain in self.0.iter().map(|&number| &operations[number as usize]) {
+            if matches!(drain.outcome, Outcome::Completed(_)) {
+                queues.insert(&drain.input.key, DrainedQueue::new(drain, initial));
+            }
+        }
+
+        let mut drain_numbers = self.0.iter().copied().peekable();
+        for (operation, number) in operations.iter().zip(0..) {
+            let is_drain = drain_numbers.next_if_eq(&number).is_some();
+            if let Some(queue) = queues.get_mut(&operation.input.key) {
+                queue.count(operation, is_drain);
+            }
+        }
+
+        let mut queues = Vec::from_iter(queues.into_values());
+        queues.sort_by_key(|queue| queue.drain.called);
+        queues.iter().filter_map(DrainedQueue::warning).collect()
+    }
+
     /// How many dequeues each drain becomes.
     fn taken(&self, operations: &[Op], initial: Option<&Value>) -> Vec<u32> {
         let drains = self.0.iter().map(|&drain| &operations[drain as usize]);
@@ -137,6 +162,61 @@ impl Drains {
             .into_iter()
             .map(|(key, queue)| (key.clone(), queue.remaining()))
             .collect()
+    }
+}
+
+/// What the last completed drain of a queue owes.
+struct DrainedQueue<'a> {
+    drain: &'a Op,
+    /// The elements that were acknowledged before the drain, and all that were ever taken.
+    counts: QueueCounts,
+    /// How many elements calls of unknown outcome may have taken before the drain returned.
+    maybe_taken: usize,
+    /// Whether a dequeue has found the queue empty since, so that the checker decides on a loss.
+    was_found_empty: bool,
+}
+
+impl<'a> DrainedQueue<'a> {
+    fn new(drain: &'a Op, initial: Option<&Value>) -> Self {
+        DrainedQueue {
+            drain,
+            counts: QueueCounts::starting_as(initial),
+            maybe_taken: 0,
+            was_found_empty: false,
+        }
+    }
+
+    fn count(&mut self, operation: &Op, is_drain: bool) {
+        let is_before_drain = operation.returned.is_some_and(|at| at < self.drain.called);
+        let is_after_drain = Some(operation.called) > self.drain.returned;
+        let is_enqueue = operation.input.f == Function::Enqueue;
+        match &operation.outcome {
+            Outcome::Completed(_) if is_enqueue && is_before_drain => {
+                self.counts.enqueue(&operation.input.value);
+            }
+            _ if is_enqueue => {}
+            Outcome::Completed(_) if is_drain => self.counts.dequeue(drained_elements(operation)),
+            Outcome::Completed(answer) if answer.value == Some(Value::Null) => {
+                self.was_found_empty |= operation.called > self.drain.called;
+            }
+            Outcome::Completed(answer) => self.counts.dequeue(&answer.value),
+            Outcome::Unknown if !is_after_drain => {
+                let most = if is_drain { usize::MAX } else { 1 };
+                self.maybe_taken = self.maybe_taken.saturating_add(most);
+            }
+            Outcome::Unknown | Outcome::Failed => {}
+        }
+    }
+
+    fn warning(&self) -> Option<Warning> {
+        let elements = self.counts.by_value.values();
+        let left = elements.map(|counts| counts.enqueued.saturating_sub(counts.dequeued));
+        let left: usize = left.sum();
+        (left > self.maybe_taken && !self.was_found_empty).then(|| Warning::Undrained {
+            key: self.drain.input.key.clone(),
+            line: self.drain.call.line,
+            missing: left as u64,
+        })
     }
 }
 

@@ -169,7 +169,7 @@ fn a_code_or_a_position_in_bytes_may_be_a_wrong_offset() {
         [rows("op,value,result", &calls.join(" ")), csv, maps]
     };
     for text in [spellings([0, 0, 0]), spellings([0, 16, 48])].concat() {
-        settles(&text, "log", &["updates.answer = []"], 0);
+        settles(&text, "log", &["updates.answer = []"], 4);
         settles(&text, "log", &[r#"updates.answer = "result""#], 1);
     }
     for text in spellings([0, 1, 2]) {

@@ -38,7 +38,7 @@ fn no_verdict_rests_on_invented_clients() {
         3,
         &["client=link"],
     );
-    check(&lost, "--level serializable", 0, &[]);
+    check(&lost, "--level serializable", 4, &[]);
 
     let stolen = with_links(&["4 acquire null", "5 release null"]);
     check(&stolen, "", 3, &["client=link"]);
@@ -97,10 +97,10 @@ fn the_error_of_an_event_may_be_a_refusal() {
         for (expected, kind, word, options, code) in [
             (4, "fail", "WrongValue", "", 3),
             (4, "fail", "WrongValue", "--outcomes WrongValue=refused", 1),
-            (4, "fail", "WrongValue", "--outcomes WrongValue=failed", 0),
-            (4, "fail", "WrongValue", "--failed-cas silent", 0),
-            (3, "fail", "WrongValue", "", 0),
-            (4, "fail", "NoLeader", "", 0),
+            (4, "fail", "WrongValue", "--outcomes WrongValue=failed", 4),
+            (4, "fail", "WrongValue", "--failed-cas silent", 4),
+            (3, "fail", "WrongValue", "", 4),
+            (4, "fail", "NoLeader", "", 4),
             (3, "ok", "mismatch", "", 3),
             (4, "ok", "mismatch", "", 3),
         ] {
@@ -119,7 +119,7 @@ fn no_unfamiliar_word_goes_untried() {
     calls.extend((10..=30).map(|old| format!("cas,{old},5,mismatch on {old}")));
     let calls: Vec<&str> = calls.iter().map(String::as_str).collect();
     check(&table("op,old,value,status", &calls), "", 3, &["refused"]);
-    check(&table("op,old,value,status", &calls[..15]), "", 0, &[]);
+    check(&table("op,old,value,status", &calls[..15]), "", 4, &[]);
 }
 
 #[test]
@@ -160,7 +160,7 @@ fn an_alternative_that_cannot_be_read_confirms_nothing() {
     let misspelt = format!("{{\"testimony\":1,\"promis\":\"strong\"}}\n{calls}");
     check(&misspelt, "", 3, &["promis"]);
     let own = format!("{{\"testimony\":1,\"mode\":\"fast\"}}\n{calls}");
-    check(&own, "", 0, &[]);
+    check(&own, "", 4, &[]);
     let counted = table("op,value,status", &["add,2,ok", "add,3,busy", "read,2,ok"]);
     check(&counted, "--model counter", 0, &[]);
 }
@@ -255,7 +255,7 @@ fn an_empty_cell_for_the_found_value_accuses_nothing_and_hides_nothing() {
     check(
         &lines("client,type,op,old,value,actual", failed),
         "",
-        0,
+        4,
         &[],
     );
 
@@ -266,7 +266,7 @@ fn an_empty_cell_for_the_found_value_accuses_nothing_and_hides_nothing() {
     }
 
     let unwritten = rows("op,old,value,swapped,actual", "cas,3,5,false, write,,4,,");
-    check(&unwritten, "", 0, &[]);
+    check(&unwritten, "", 4, &[]);
 }
 
 #[test]

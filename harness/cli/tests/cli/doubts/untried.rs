@@ -42,7 +42,7 @@ fn a_word_may_be_a_lost_reply_on_a_write_and_a_mismatch_on_a_cas() {
         )
     };
     check(&history(1), "", 3, &["false=refused"]);
-    check(&history(7), "", 0, &[]);
+    check(&history(7), "", 4, &[]);
 }
 
 #[test]
@@ -97,11 +97,11 @@ fn a_total_that_is_not_understood_allows_no_pass() {
             &history(answer),
             "updates.answer = []",
             "--model counter",
-            0,
+            4,
         );
     }
     for answer in ["4", ":done", "nil"] {
-        check(&history(answer), "--model counter", 0, &[]);
+        check(&history(answer), "--model counter", 4, &[]);
     }
 }
 
@@ -112,9 +112,9 @@ fn a_reading_says_what_an_event_without_its_answer_has_found() {
     let early = format!("{read}{write}");
     let late = format!("{write}{read}");
     check(&early, "", 2, &["`missing-answer = \"null\"`"]);
-    check_with(&early, "missing-answer = 'null'", "", 0);
+    check_with(&early, "missing-answer = 'null'", "", 4);
     check_with(&late, "missing-answer = 'null'", "", 1);
-    check_with(&late, "missing-answer = 'skip'", "", 0);
+    check_with(&late, "missing-answer = 'skip'", "", 4);
 }
 
 #[test]

@@ -53,8 +53,8 @@ fn a_null_actual_is_an_absent_key_unless_it_may_be_a_default() {
 
     always_exits_with(&[write.clone(), cas.clone()], "", 1);
     always_exits_with(&[with_default.clone(), cas.clone()], "", 3);
-    always_exits_with(&[cas.clone(), write], "", 0);
-    always_exits_with(&[cas, with_default], "", 0);
+    always_exits_with(&[cas.clone(), write], "", 4);
+    always_exits_with(&[cas, with_default], "", 4);
 }
 
 #[test]
@@ -85,11 +85,11 @@ fn the_numbers_that_appends_return_have_one_meaning() {
     for (results, code) in [
         ([0, 1, 2, 3], 0),
         ([0, 2, 1, 3], 1),
-        ([1, 2, 3, 4], 0),
+        ([1, 2, 3, 4], 4),
         ([1, 3, 2, 4], 3),
-        ([16, 32, 48, 64], 0),
-        ([70, 71, 72, 73], 0),
-        ([200, 200, 200, 200], 0),
+        ([16, 32, 48, 64], 4),
+        ([70, 71, 72, 73], 4),
+        ([200, 200, 200, 200], 4),
         ([1, 1, 0, 1], 3),
     ] {
         always_exits_with(&appends(&results), "--model log", code);
@@ -98,7 +98,7 @@ fn the_numbers_that_appends_return_have_one_meaning() {
 
 #[test]
 fn a_first_append_that_timed_out_hides_no_wrong_offset() {
-    for (results, code) in [([1, 2], 0), ([1, 3], 3)] {
+    for (results, code) in [([1, 2], 4), ([1, 3], 3)] {
         let mut calls = appends(&results);
         calls.insert(0, json!({ "f": "append", "value": 9, "type": "info" }));
         always_exits_with(&calls, "--model log", code);

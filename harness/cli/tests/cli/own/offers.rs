@@ -10,7 +10,7 @@ fn offering(mistake: &str, operations: &str) -> Option<tempfile::TempDir> {
     let scenario = format!(
         "lab = 'virtual'\nnodes = 1\nnemesis = 'none'\nwarm_up = '100ms'\ntime = '1s'\n\
          rate = 200\n[system]\n\
-         start.command = 'exec /usr/bin/python3 -m http.server -b {{ip}} {{port}}'\n\
+         start.command = ['/usr/bin/python3', '-m', 'http.server', '-b', '{{ip}}', '{{port}}']\n\
          client.command = '/usr/bin/python3 offers.py {mistake} {operations}'"
     );
     file(folder.path(), "scenario.toml", scenario);
@@ -39,7 +39,7 @@ fn a_hunt_runs_each_offered_workload_and_owes_its_operations() {
     };
     hunt("--runs 3").exits_with(1).says(&["dequeue"]);
     hunt("--runs 1")
-        .exits_with(3)
+        .exits_with(4)
         .says(&["no judged run had a completed `dequeue`"]);
     hunt("--runs 1 --workload register")
         .exits_with(0)
