@@ -111,6 +111,7 @@ func TestOnlyAFailureKeepsTheHistoryAndTheReport(t *testing.T) {
 	t.Setenv("TESTIMONY_OUT", out)
 	history := NewRecorder("counter")
 	history.Do("add", nil, 1, returns(nil, nil))
+	history.Do("read", nil, nil, returns(1, nil))
 	err := Check(history)
 	if left, _ := os.ReadDir(out); err != nil || len(left) > 0 {
 		t.Fatal(err, left)

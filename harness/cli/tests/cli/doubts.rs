@@ -312,7 +312,7 @@ fn no_answer_of_an_update_is_dropped() {
         ("log", "result", "append,p,1 append,q,2 append,r,2", 3),
         ("log", "result", "append,p,1 append,q,2", 4),
         ("log", "offset", "append,p,0 append,q,512", 4),
-        ("log", "offset", "append,p,0 append,q,1", 0),
+        ("log", "offset", "append,p,0 append,q,1", 4),
         (
             "cas-register",
             "result",

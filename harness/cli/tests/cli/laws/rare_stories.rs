@@ -98,9 +98,10 @@ fn the_numbers_that_appends_return_have_one_meaning() {
 
 #[test]
 fn a_first_append_that_timed_out_hides_no_wrong_offset() {
-    for (results, code) in [([1, 2], 4), ([1, 3], 3)] {
+    for (results, code) in [([1, 2], 0), ([1, 3], 3)] {
         let mut calls = appends(&results);
         calls.insert(0, json!({ "f": "append", "value": 9, "type": "info" }));
+        calls.push(json!({ "f": "read", "value": [9, 70, 71] }));
         always_exits_with(&calls, "--model log", code);
     }
 }
