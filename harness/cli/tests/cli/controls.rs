@@ -18,7 +18,9 @@ findings.take_away = "off"
 "#;
 const SYSTEM: &str = r#"
 [system]
-start.command = ["/usr/bin/python3", "server.py", "{ip}", "{port}", "{peer-port}", "{peers}", "{data}"]
+start.command = [
+    "/usr/bin/python3", "server.py", "{ip}", "{port}", "{peer-port}", "{peers}", "{data}",
+]
 http.read = { path = "/{key}", value = "body", ok = 200, absent = 404 }
 http.write = { method = "PUT", path = "/{key}", body = "{value}", ok = 200 }
 "#;

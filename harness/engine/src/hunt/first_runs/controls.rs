@@ -34,6 +34,9 @@ const PART_MAX: Duration = Duration::from_secs(8);
 const WIPE_TIME: Duration = Duration::from_millis(100);
 /// The heal of a wipe also runs the set-up, which a restart does not.
 const SET_UP_TIME: Duration = Duration::from_secs(10);
+/// How long the new cluster gets to serve, and then to answer the final reads. A run stretches
+/// that for a cluster that starts slowly.
+const SERVING_TIME: Duration = Duration::from_secs(5);
 /// How long a control waits for what it does not need, such as the recovery from its cut.
 const BRIEF_WAIT: Duration = Duration::from_secs(1);
 
@@ -150,6 +153,8 @@ impl Hunt {
             }
             Control::Wipe => {
                 run.draft.verify_timeout = Some(self.usual.verify_timeout.max(SET_UP_TIME));
+                run.draft.recovery = Some(SERVING_TIME);
+                run.draft.final_reads = Some(SERVING_TIME);
                 // A later update would hide the value that has come back.
                 run.keys.updates_until = self.usual.can_only_read().then_some(at);
                 let nodes = all.collect();

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use testimony_core::Event;
 
-use super::operations::{self, Datum, Operation};
+use super::operations::{self, Datum, TracedCall};
 use super::{Control, ControlOutcome};
 use crate::cluster::place::ClientPlace;
 use crate::labs::NodeSource;
@@ -35,8 +35,8 @@ pub struct ControlRecording<'a> {
 /// A value that a read has returned, and the update that stored it.
 struct Passage<'a> {
     datum: &'a Datum,
-    update: &'a Operation,
-    read: &'a Operation,
+    update: &'a TracedCall,
+    read: &'a TracedCall,
 }
 
 impl Control {
@@ -53,7 +53,7 @@ impl Control {
     }
 }
 
-fn judge_cut(recording: &ControlRecording<'_>, operations: &[Operation]) -> ControlOutcome {
+fn judge_cut(recording: &ControlRecording<'_>, operations: &[TracedCall]) -> ControlOutcome {
     let plan = recording.plan;
     let Some(cut) = time_of_cut(recording) else {
         return ControlOutcome::unchecked("the cut of its control did not last");
@@ -72,7 +72,7 @@ fn judge_cut(recording: &ControlRecording<'_>, operations: &[Operation]) -> Cont
 
     // While the lab verifies the cut, all clients may get stuck in calls that outlast it.
     let meets_cut =
-        |one: &&Operation| one.called < cut.end && one.ended.is_none_or(|at| at > cut.start);
+        |one: &&TracedCall| one.called < cut.end && one.ended.is_none_or(|at| at > cut.start);
     let inside = || operations.iter().filter(meets_cut);
     let updates = || inside().filter(|one| !one.stored.is_empty());
     if updates().next().is_none() || inside().all(|one| one.keys_read.is_empty()) {
@@ -91,7 +91,7 @@ fn judge_cut(recording: &ControlRecording<'_>, operations: &[Operation]) -> Cont
 }
 
 /// Links that carry nothing are as good as cut, during the whole run.
-fn judge_unused_links(plan: &RunSpec, operations: &[Operation]) -> ControlOutcome {
+fn judge_unused_links(plan: &RunSpec, operations: &[TracedCall]) -> ControlOutcome {
     let crossing = find_crossing(operations, &(Nanos::ZERO..Nanos(u64::MAX)));
     if let Some(passage) = crossing
         && plan.service_names().is_empty()
@@ -119,7 +119,7 @@ fn judge_unused_links(plan: &RunSpec, operations: &[Operation]) -> ControlOutcom
     }
 }
 
-fn judge_wipe(recording: &ControlRecording<'_>, operations: &[Operation]) -> ControlOutcome {
+fn judge_wipe(recording: &ControlRecording<'_>, operations: &[TracedCall]) -> ControlOutcome {
     let Some(wiped_at) = recording.injection.and_then(|wipe| wipe.started_at) else {
         return ControlOutcome::unchecked("its control could not kill and empty all nodes");
     };
@@ -167,7 +167,7 @@ fn time_of_cut(recording: &ControlRecording<'_>) -> Option<Range<Nanos>> {
 }
 
 /// A value that was stored through one node and read from another, both within `time`.
-fn find_crossing<'a>(operations: &'a [Operation], time: &Range<Nanos>) -> Option<Passage<'a>> {
+fn find_crossing<'a>(operations: &'a [TracedCall], time: &Range<Nanos>) -> Option<Passage<'a>> {
     // An update that was retried, or has not completed, may have reached several nodes.
     let updates = by_datum(operations, |update| {
         time.contains(&update.called) && update.completed.is_some() && !update.is_retried
@@ -182,9 +182,9 @@ fn find_crossing<'a>(operations: &'a [Operation], time: &Range<Nanos>) -> Option
 
 /// The updates that `counts` accepts, by what they have stored.
 fn by_datum(
-    operations: &[Operation],
-    counts: impl Fn(&Operation) -> bool,
-) -> BTreeMap<&Datum, &Operation> {
+    operations: &[TracedCall],
+    counts: impl Fn(&TracedCall) -> bool,
+) -> BTreeMap<&Datum, &TracedCall> {
     let mut updates = BTreeMap::new();
     for update in operations.iter().filter(|update| counts(update)) {
         updates.extend(update.stored.iter().map(|datum| (datum, update)));
@@ -194,8 +194,8 @@ fn by_datum(
 
 /// The values of these `updates` that the `reads` have returned.
 fn passages<'a>(
-    updates: &BTreeMap<&'a Datum, &'a Operation>,
-    reads: impl Iterator<Item = &'a Operation>,
+    updates: &BTreeMap<&'a Datum, &'a TracedCall>,
+    reads: impl Iterator<Item = &'a TracedCall>,
 ) -> impl Iterator<Item = Passage<'a>> {
     reads.flat_map(move |read| {
         read.returned.iter().filter_map(move |datum| {

@@ -16,7 +16,7 @@ pub(super) struct Datum {
     pub(super) value: String,
 }
 
-pub(super) struct Operation {
+pub(super) struct TracedCall {
     pub(super) called: Nanos,
     /// When the operation ended, with any outcome.
     pub(super) ended: Option<Nanos>,
@@ -33,7 +33,7 @@ pub(super) struct Operation {
 }
 
 /// Pairs the calls of a history with their ends.
-pub(super) fn in_history(plan: &Plan, events: &[Event]) -> Vec<Operation> {
+pub(super) fn in_history(plan: &Plan, events: &[Event]) -> Vec<TracedCall> {
     let mut operations = Vec::new();
     let mut open = BTreeMap::new();
     for event in events {
@@ -47,7 +47,7 @@ pub(super) fn in_history(plan: &Plan, events: &[Event]) -> Vec<Operation> {
 
         if event.kind == Kind::Invoke {
             open.insert(process, (operations.len(), event));
-            operations.push(Operation::called(event, node.unwrap_or_default()));
+            operations.push(TracedCall::called(event, node.unwrap_or_default()));
         } else if let Some((place, call)) = open.remove(&process) {
             operations[place].end(call, event, node);
         }
@@ -64,7 +64,7 @@ pub(super) fn in_history(plan: &Plan, events: &[Event]) -> Vec<Operation> {
     operations
 }
 
-impl Operation {
+impl TracedCall {
     fn called(call: &Event, node: String) -> Self {
         let key = call.key.clone().unwrap_or_default();
         let mut stored = Vec::new();
@@ -90,7 +90,7 @@ impl Operation {
             _ => {}
         }
 
-        Operation {
+        TracedCall {
             called: Nanos(call.time.unwrap_or(0)),
             ended: None,
             completed: None,

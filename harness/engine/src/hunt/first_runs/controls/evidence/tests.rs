@@ -81,7 +81,11 @@ impl Case {
         let call = Event {
             time: Some(called.0),
             key: Some(Value::str("k")),
-            value: value.clone().filter(|_| f != Function::Read),
+            value: if f == Function::Read {
+                None
+            } else {
+                value.clone()
+            },
             node: Some(node.into()),
             ..Event::new(process, Kind::Invoke, f)
         };
