@@ -136,7 +136,10 @@ impl<'a> Run<'a> {
         if is_real_backlog && recipe.calls == CallMix::Appends {
             recipe.calls = CallMix::Watches;
         }
-        recipe.calls = self.hunt.load.nearest(recipe.calls);
+        recipe.calls = match self.further_workload() {
+            Some(_) => CallMix::Other,
+            None => self.hunt.load.nearest(recipe.calls),
+        };
         recipe.fit_to_opening(|moment| self.can_strike_at(moment));
         self.recipe = recipe;
 
@@ -282,7 +285,11 @@ impl<'a> Run<'a> {
         draft.nodes = Some(self.nodes);
         let chance = &mut self.chance("hunt load");
         self.hunt.load.draw(draft, self.recipe, chance);
-        self.deal_offered_workload(scenario);
+        if self.recipe.calls == CallMix::Other
+            && let Some(further) = self.further_workload()
+        {
+            draft.workload = Some(further);
+        }
     }
 
     /// Gives a simulated cluster the time of many failovers to serve, unless the user set another.

@@ -112,3 +112,36 @@ fn usual_workload(system: &Description, scenario: &Draft) -> WorkloadDraft {
         ..WorkloadDraft::default()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use testimony_engine::Plan;
+    use testimony_engine::hunt::Hunt;
+    use testimony_engine::plan::Choices;
+
+    use super::*;
+
+    #[test]
+    fn every_seed_of_a_hunt_has_a_plan_and_the_first_have_all_offered_workloads() {
+        let scenario = "lab = 'virtual'
+            offered = ['read', 'write', 'cas', 'add', 'enqueue', 'dequeue', 'txn']
+            [system]
+            start.command = ['./server', '{ip}', '{port}', '{peers}']
+            client = { command = './client', leader = true }";
+        let draft = Draft::from_toml(scenario).unwrap();
+        let target = info_of(&draft.description().unwrap(), &draft);
+        let hunt = Hunt::new(draft, target, Choices::default()).unwrap();
+
+        let workload_of = |seed| {
+            let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
+            plan.workload.name.name()
+        };
+        let workloads = Vec::from_iter((0..2 * Hunt::ROUND).map(workload_of));
+        assert_eq!(
+            BTreeSet::from_iter(workloads[..8].iter().copied()),
+            ["cas-register", "counter", "queue", "txn"].into()
+        );
+    }
+}

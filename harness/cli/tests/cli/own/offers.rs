@@ -28,6 +28,7 @@ fn a_run_calls_what_the_program_announces_unless_a_workload_is_named() {
         .says(&["not tested cas, remove, which the client offers"]);
 }
 
+#[cfg(slow_tests)]
 #[test]
 fn a_hunt_runs_each_offered_workload_and_owes_its_operations() {
     let Some(folder) = offering("queue", "read write enqueue dequeue") else {

@@ -94,21 +94,16 @@ impl Hunt {
 }
 
 impl Run<'_> {
-    /// Lets the offered workloads take turns. The usual one comes last, since the openings that
-    /// allow no other have it anyway.
-    pub(in crate::hunt) fn deal_offered_workload(&self, scenario: &mut Scenario) {
+    /// The workload whose turn it is, unless that is the usual one. That comes last, since the
+    /// openings that allow no other have it anyway.
+    pub(in crate::hunt) fn further_workload(&self) -> Option<WorkloadDraft> {
         let workloads = &self.hunt.offered.0;
         if workloads.len() < 2 {
-            return;
+            return None;
         }
         let mut spared = OPENINGS.to_vec();
         spared.retain(|opening| !opening.row().calls.contains(&CallMix::Other));
-        let Some(turn) = self.hunt.turn_of(self.seed, &spared) else {
-            return;
-        };
-        let place = (turn + 1) % workloads.len();
-        if place > 0 {
-            scenario.draft.workload = Some(draft_of(workloads[place], &self.hunt.scenario));
-        }
+        let place = (self.hunt.turn_of(self.seed, &spared)? + 1) % workloads.len();
+        (place > 0).then(|| draft_of(workloads[place], &self.hunt.scenario))
     }
 }
