@@ -14,8 +14,8 @@ use crate::disks::{DEADLINE, Saver, command, node, now};
 
 const PRELUDE: &str = "
 from os import *
-from mmap import mmap
-from ctypes import CDLL, byref, c_char_p, c_long as long, c_void_p, cast, get_errno
+from mmap import ACCESS_COPY, mmap
+from ctypes import CDLL, byref, c_char, c_char_p, c_long as long, c_void_p, cast, get_errno
 from struct import pack
 libc = CDLL(None, use_errno=True)
 def put(name, data=b'', flags=0):
@@ -228,6 +228,18 @@ fn a_sync_that_failed_or_still_waits_keeps_nothing() {
     );
     let brief = Saves::Late(Duration::from_millis(1));
     assert_eq!(lose(&python, program, brief, done), "old=new");
+}
+
+/// A disk with a cache may lose these, although the ext4 in a file of the other test keeps them.
+#[test]
+fn writes_that_have_only_been_sent_to_the_disk_are_lost() {
+    let Some(python) = python() else { return };
+    for program in [
+        "libc.sync_file_range(put('big', b'X'), long(0), long(0), 7)",
+        "m = mmap(-1, 4096); m[0] = 88; write(open('big', O_WRONLY | O_DIRECT), m)",
+    ] {
+        assert_eq!(lose(&python, program, Saves::AsUsual, done), "old=old");
+    }
 }
 
 #[test]

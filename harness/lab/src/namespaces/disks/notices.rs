@@ -4,12 +4,13 @@
 use std::ffi::OsStr;
 use std::fs;
 use std::io;
+use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
 use std::path::PathBuf;
 
 use super::caller::{AsyncOperation, Caller, WriteRequest, as_c_int};
 use crate::os::kernel::StoppedCall;
-use crate::os::seccomp::{SYS_RENAMEAT, is_native};
+use crate::os::seccomp::{SYS_RENAMEAT, is_native, is_rename};
 use crate::os::shadow::{FileEffect, Scope, SyncedWrite};
 
 /// `AT_FDCWD` as an argument.
@@ -39,8 +40,10 @@ pub(super) fn files(call: &StoppedCall) -> Vec<PathBuf> {
         .into_iter()
         .flatten()
         .flat_map(|notice| match notice {
-            FileEffect::Sync(path, ..) => [path.canonicalize().ok(), None],
-            FileEffect::RenameOrLink { from, to } => [named(from), named(to)],
+            FileEffect::Sync(path, ..) | FileEffect::SyncMapped(Some(path), _) => {
+                [path.canonicalize().ok(), None]
+            }
+            FileEffect::RenameOrLink { from, to, .. } => [named(from), named(to)],
             _ => [None, None],
         });
     paths.flatten().collect()
@@ -102,12 +105,14 @@ impl Caller {
                 vec![FileEffect::RenameOrLink {
                     from: self.path(args[0], args[1])?,
                     to: self.path(args[2], args[3])?,
+                    may_replace: may_replace(call),
                 }]
             }
             #[cfg(target_arch = "x86_64")]
             libc::SYS_rename | libc::SYS_link => vec![FileEffect::RenameOrLink {
                 from: self.path(CWD, args[0])?,
                 to: self.path(CWD, args[1])?,
+                may_replace: may_replace(call),
             }],
 
             _ => Vec::new(),
@@ -265,28 +270,64 @@ impl Caller {
         Ok(effects)
     }
 
-    /// A sync of each file that is mapped between two addresses.
+    /// A sync of the part of each file that is mapped between two addresses.
     fn syncs_of_mapped_files(&self, from: u64, to: u64) -> io::Result<Vec<FileEffect>> {
         let maps = fs::read(self.file("maps"))?;
-        let synced = |line: &[u8]| {
-            let mut fields = line.splitn(6, |byte| *byte == b' ');
-            let (start, end) = str::from_utf8(fields.next()?).ok()?.split_once('-')?;
-            let [start, end] = [start, end].map(|hex| u64::from_str_radix(hex, 16).ok());
-            let path = fields.nth(4)?.trim_ascii_start().strip_prefix(b"/")?;
-            (start? < to && from < end?).then(|| {
-                let path = self.file("root").join(OsStr::from_bytes(path));
-                // If the mapped path no longer exists, the file may have another name, so count all
-                // files as synced.
-                path.metadata().map_or(FileEffect::SyncAll, |seen| {
-                    FileEffect::Sync(path, seen, Scope::Data)
-                })
-            })
-        };
-        Ok(maps
+        let mut effects = Vec::new();
+        for mapping in maps
             .split(|byte| *byte == b'\n')
-            .filter_map(synced)
-            .collect())
+            .filter_map(SharedMapping::parse)
+        {
+            let Range { start, end } = mapping.addresses;
+            if to <= start || end <= from {
+                continue;
+            }
+
+            let place_of = |address: u64| mapping.offset + address.clamp(start, end) - start;
+            let bytes = place_of(from)..place_of(to);
+            let path = self.file("root").join(mapping.path);
+            effects.push(match path.metadata() {
+                Ok(seen) if bytes.start == 0 && bytes.end >= seen.len() => {
+                    FileEffect::Sync(path, seen, Scope::Data)
+                }
+                Ok(_) => FileEffect::SyncMapped(Some(path), bytes),
+                Err(_) => FileEffect::SyncMapped(None, bytes),
+            });
+        }
+        Ok(effects)
     }
+}
+
+/// A line of `/proc/PID/maps` for a file whose changes reach the disk.
+struct SharedMapping<'a> {
+    addresses: Range<u64>,
+    /// The place in the file at which the mapping begins.
+    offset: u64,
+    /// The file's path below the process's root.
+    path: &'a OsStr,
+}
+
+impl<'a> SharedMapping<'a> {
+    fn parse(line: &'a [u8]) -> Option<Self> {
+        let fields = Vec::from_iter(line.splitn(6, |byte| *byte == b' '));
+        let [addresses, [.., b's'], offset, _, _, path] = fields[..] else {
+            return None;
+        };
+        let number = |hex: &str| u64::from_str_radix(hex, 16).ok();
+        let (start, end) = str::from_utf8(addresses).ok()?.split_once('-')?;
+        Some(SharedMapping {
+            addresses: number(start)?..number(end)?,
+            offset: number(str::from_utf8(offset).ok()?)?,
+            path: OsStr::from_bytes(path.trim_ascii_start().strip_prefix(b"/")?),
+        })
+    }
+}
+
+/// Whether a rename or a link would replace a file that has its new name.
+fn may_replace(call: &StoppedCall) -> bool {
+    let keeps_file = u64::from(libc::RENAME_NOREPLACE | libc::RENAME_EXCHANGE);
+    let has_flags = libc::c_long::from(call.number) == libc::SYS_renameat2;
+    is_rename(call) && !(has_flags && call.arguments[4] & keeps_file != 0)
 }
 
 fn effects_of_open(path: PathBuf, flags: i32) -> Vec<FileEffect> {

@@ -135,7 +135,10 @@ impl VolatileDisk {
         let effects = self.state().note(call);
         let is_sync = matches!(
             effects[..],
-            [FileEffect::Sync(..) | FileEffect::SyncAll, ..]
+            [
+                FileEffect::Sync(..) | FileEffect::SyncMapped(..) | FileEffect::SyncAll,
+                ..
+            ]
         );
         // Only the kernel can complete an asynchronous request.
         if is_sync && libc::c_long::from(call.number) != libc::SYS_io_submit {
@@ -191,7 +194,10 @@ impl State {
         let is_sync = |effect: &FileEffect| {
             matches!(
                 effect,
-                FileEffect::Sync(..) | FileEffect::SyncAll | FileEffect::WriteThrough(..)
+                FileEffect::Sync(..)
+                    | FileEffect::SyncMapped(..)
+                    | FileEffect::SyncAll
+                    | FileEffect::WriteThrough(..)
             )
         };
         if effects.iter().any(is_sync) {

@@ -39,6 +39,9 @@ pub(crate) enum FileEffect {
     /// Syncs a file or a folder. The supervisor passes on the metadata that it has read, to save a
     /// costly second lookup.
     Sync(PathBuf, Metadata, Scope),
+    /// Syncs these bytes of a mapped file. It has no path if it was mapped under a name that is
+    /// gone.
+    SyncMapped(Option<PathBuf>, Range<u64>),
     /// Syncs the file system.
     SyncAll,
     /// Opens a descriptor whose writes sync themselves. That alone makes nothing durable.
@@ -52,7 +55,12 @@ pub(crate) enum FileEffect {
     /// Removes or moves a range of a file.
     Punch(PathBuf),
     /// Gives a file another name, by a rename or a link.
-    RenameOrLink { from: PathBuf, to: PathBuf },
+    RenameOrLink {
+        from: PathBuf,
+        to: PathBuf,
+        /// Whether it replaces a file of that name. A link fails then, and an exchange keeps both.
+        may_replace: bool,
+    },
 }
 
 /// The effect of a power loss on a folder.
@@ -140,6 +148,7 @@ impl Shadow {
 
         match notice {
             FileEffect::Sync(path, metadata, scope) => self.sync(path, metadata, *scope),
+            FileEffect::SyncMapped(path, bytes) => self.sync_mapped(path.as_deref(), bytes),
             FileEffect::SyncAll => self.sync_all(),
             FileEffect::OpenSynced => {
                 self.expects_synced_writes = true;
@@ -158,7 +167,11 @@ impl Shadow {
                 self.preallocate(path)?;
                 self.note_truncation(path, None)
             }
-            FileEffect::RenameOrLink { from, to } => self.note_rename_or_link(from, to),
+            FileEffect::RenameOrLink {
+                from,
+                to,
+                may_replace,
+            } => self.note_rename_or_link(from, to, *may_replace),
         }
     }
 
@@ -183,19 +196,22 @@ impl Shadow {
     }
 
     /// Notes that the file at `from` is about to get the name `to`.
-    fn note_rename_or_link(&mut self, from: &Path, to: &Path) -> io::Result<()> {
+    fn note_rename_or_link(&mut self, from: &Path, to: &Path, may_replace: bool) -> io::Result<()> {
         // First account for the writes that sync themselves, so that they do not seem to have
         // committed the new name.
         self.sync_writes(self.writes_under_way.all())?;
         for metadata in [from, to].into_iter().flat_map(fs::metadata) {
             self.with_status(id(&metadata), |status| status.is_dirty = true);
         }
+        if let Some(file) = self.journal.file(from)? {
+            self.journal.note_other_name(file);
+        }
         if self.rules.has(DiskRule::FolderSyncs) {
             self.folder_syncs.tie(from, to);
         }
 
         // ext4 writes a file's content before a rename that replaces another file.
-        if to.symlink_metadata().is_ok() {
+        if may_replace && to.symlink_metadata().is_ok() {
             self.replace_with(from)?;
         }
         Ok(())
@@ -370,6 +386,29 @@ impl Shadow {
         }
     }
 
+    /// Makes a range of a mapped file durable. Without a path, that file is deleted, or is one of
+    /// those that have had another name.
+    fn sync_mapped(&mut self, path: Option<&Path>, bytes: &Range<u64>) -> io::Result<()> {
+        let files = if let Some(path) = path {
+            Vec::from_iter(self.journal.file(path)?)
+        } else {
+            self.commit()?;
+            self.journal.files_with_other_names()
+        };
+        for file in files {
+            self.sync_bytes(file, Scope::Data, bytes)?;
+        }
+        Ok(())
+    }
+
+    fn sync_bytes(&mut self, file: Id, scope: Scope, bytes: &Range<u64>) -> io::Result<()> {
+        let Some(inode) = self.journal.inodes.get(&file) else {
+            return Ok(());
+        };
+        let metadata = inode.file.metadata()?;
+        self.sync_file(file, &metadata, scope, Some(bytes))
+    }
+
     /// The sync of a folder always commits: `ext4_fsync_journal` in fs/ext4/fsync.c.
     fn sync_folder(&mut self, folder: Id) -> io::Result<()> {
         self.commit()?;
@@ -419,10 +458,7 @@ impl Shadow {
     /// Counts the pages of these writes as synced in their present state.
     fn sync_writes(&mut self, writes: Vec<(Id, SyncedWrite)>) -> io::Result<()> {
         for (file, write) in writes {
-            if let Some(inode) = self.journal.inodes.get(&file) {
-                let metadata = inode.file.metadata()?;
-                self.sync_file(file, &metadata, write.scope, Some(&write.bytes))?;
-            }
+            self.sync_bytes(file, write.scope, &write.bytes)?;
         }
         Ok(())
     }

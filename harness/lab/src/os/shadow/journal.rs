@@ -32,6 +32,8 @@ pub(super) struct Inode {
     pub(super) content: Content,
     /// Whether a committed directory entry leads to this inode.
     pub(super) is_named: bool,
+    /// Whether the file has or had a second name, so that it may be in use under one that is gone.
+    has_other_name: bool,
     /// The committed directory entries, if this inode is a folder.
     entries: Vec<(OsString, Id)>,
     /// A folder's entries at its own last sync. Only the rule `folder-syncs` keeps them.
@@ -137,6 +139,17 @@ impl FileSystemJournal {
             }
             Err(error) => Err(error),
         }
+    }
+
+    pub(super) fn note_other_name(&mut self, file: Id) {
+        if let Some(inode) = self.inodes.get_mut(&file) {
+            inode.has_other_name = true;
+        }
+    }
+
+    pub(super) fn files_with_other_names(&self) -> Vec<Id> {
+        let files = self.inodes.iter().filter(|(_, inode)| inode.has_other_name);
+        files.map(|(file, _)| *file).collect()
     }
 
     /// Whether the journal remembers too many files without a name.
@@ -344,6 +357,7 @@ impl Inode {
             is_file: metadata.is_file(),
             content: Content::default(),
             is_named: false,
+            has_other_name: metadata.is_file() && metadata.nlink() > 1,
             entries: Vec::new(),
             synced_entries: Vec::new(),
         }

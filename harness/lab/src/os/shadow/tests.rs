@@ -283,7 +283,12 @@ fn left_by(disk: &str, steps: &str) -> String {
             "move" => {
                 let from = path.clone();
                 let to = root.join(last);
-                shadow.note(&FileEffect::RenameOrLink { from, to }).unwrap();
+                let rename = FileEffect::RenameOrLink {
+                    from,
+                    to,
+                    may_replace: true,
+                };
+                shadow.note(&rename).unwrap();
                 fs::rename(path, root.join(last)).unwrap();
             }
             "remove" => fs::remove_file(path).unwrap(),
