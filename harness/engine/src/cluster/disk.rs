@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-/// A way to lose data that POSIX allows, and that the usual disk of a lab does not have.
+/// A way to lose data or to fail that some file systems have, but not the usual disk of a lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -15,10 +15,24 @@ pub enum DiskRule {
     BareRenames,
     /// A sync that fails drops the pages that it was to save.
     FailedSyncs,
+    /// A write that makes its file longer may be cut short at any byte, and not only at a page.
+    TornAppends,
+    /// A write into reserved space, or over older content, may find no room.
+    CopyOnWrite,
 }
 
 impl DiskRule {
-    const ALL: [DiskRule; 3] = [Self::FolderSyncs, Self::BareRenames, Self::FailedSyncs];
+    /// The rules that POSIX allows. It promises room in reserved space: see `posix_fallocate`.
+    const POSIX: [DiskRule; 4] = [
+        Self::FolderSyncs,
+        Self::BareRenames,
+        Self::FailedSyncs,
+        Self::TornAppends,
+    ];
+
+    fn all() -> impl Iterator<Item = DiskRule> {
+        DiskRule::POSIX.into_iter().chain([DiskRule::CopyOnWrite])
+    }
 
     /// The rule's word in a scenario.
     pub fn name(self) -> &'static str {
@@ -26,18 +40,21 @@ impl DiskRule {
             DiskRule::FolderSyncs => "folder-syncs",
             DiskRule::BareRenames => "bare-renames",
             DiskRule::FailedSyncs => "failed-syncs",
+            DiskRule::TornAppends => "torn-appends",
+            DiskRule::CopyOnWrite => "copy-on-write",
         }
     }
 }
 
-/// The rules of a disk: `ext4` for none, `posix` for all, or some with commas between them.
+/// The rules of a disk: `ext4` for none, `posix` for all that POSIX allows, or some with commas
+/// between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct DiskRules(BTreeSet<DiskRule>);
 
 impl DiskRules {
     pub(crate) fn posix() -> Self {
-        DiskRules(DiskRule::ALL.into())
+        DiskRules(DiskRule::POSIX.into())
     }
 
     /// Whether the disk follows this rule.
@@ -61,11 +78,9 @@ impl TryFrom<String> for DiskRules {
 
     fn try_from(text: String) -> Result<Self, String> {
         let rule = |word: &str| {
-            let found = DiskRule::ALL
-                .into_iter()
-                .find(|rule| rule.name() == word.trim());
+            let found = DiskRule::all().find(|rule| rule.name() == word.trim());
             found.ok_or_else(|| {
-                let names = DiskRule::ALL.map(DiskRule::name).join(", ");
+                let names = Vec::from_iter(DiskRule::all().map(DiskRule::name)).join(", ");
                 format!(
                     "`{word}` is not a kind of disk; write ext4, posix, or some of the rules \
                      {names}"
@@ -74,7 +89,7 @@ impl TryFrom<String> for DiskRules {
         };
         match text.as_str() {
             "ext4" => Ok(DiskRules::default()),
-            "posix" => Ok(DiskRules(DiskRule::ALL.into())),
+            "posix" => Ok(DiskRules::posix()),
             _ => Ok(DiskRules(Result::from_iter(text.split(',').map(rule))?)),
         }
     }
@@ -84,7 +99,7 @@ impl From<DiskRules> for String {
     fn from(rules: DiskRules) -> String {
         match rules.0.len() {
             0 => "ext4".to_owned(),
-            count if count == DiskRule::ALL.len() => "posix".to_owned(),
+            _ if rules == DiskRules::posix() => "posix".to_owned(),
             _ => Vec::from_iter(rules.iter().map(DiskRule::name)).join(","),
         }
     }
@@ -96,7 +111,12 @@ mod tests {
 
     #[test]
     fn rules_are_written_as_they_are_read_and_an_unknown_word_is_refused() {
-        for text in ["ext4", "posix", "bare-renames", "folder-syncs,failed-syncs"] {
+        for text in [
+            "ext4",
+            "posix",
+            "bare-renames",
+            "folder-syncs,copy-on-write",
+        ] {
             let rules = DiskRules::try_from(text.to_owned()).unwrap();
             assert_eq!(String::from(rules), text);
         }

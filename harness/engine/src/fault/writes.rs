@@ -31,7 +31,8 @@ pub struct FailingWrites {
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum WriteError {
-    /// `ENOSPC`, which a file system that copies on write returns also for preallocated space.
+    /// `ENOSPC`. A write into space that its file has already gets `EIO`, unless the disk copies on
+    /// write.
     #[default]
     NoSpace,
     /// `EIO`.

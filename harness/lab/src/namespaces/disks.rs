@@ -8,6 +8,7 @@
 mod caller;
 mod data_writes;
 mod notices;
+mod room;
 mod saves;
 mod small;
 mod supervisor;

@@ -34,6 +34,18 @@ fn server(lab: &str, faults: &[(&str, &str)]) -> Option<tempfile::TempDir> {
     Some(folder)
 }
 
+/// The same on this kind of `disk`.
+fn server_on(disk: &str, lab: &str, faults: &[(&str, &str)]) -> Option<tempfile::TempDir> {
+    let folder = server(lab, faults)?;
+    change(
+        folder.path(),
+        SCENARIO,
+        "seed = 1",
+        &format!("seed = 1\ndisk = '{disk}'"),
+    );
+    Some(folder)
+}
+
 /// Keeps the server's own log outside its data folder.
 fn move_log_outside(folder: &Path) {
     change(
@@ -45,9 +57,8 @@ fn move_log_outside(folder: &Path) {
 }
 
 /// Runs `writes.py` under one fault, and returns the lines that it prints.
-fn spoilt_calls(lab: &str, fault: &str) -> Option<Vec<String>> {
-    let fault = format!("do = 'fail-writes', {fault}");
-    let folder = server(lab, &[("write-failure", &fault)])?;
+fn spoilt_calls(lab: &str, disk: &str, fault: (&str, &str)) -> Option<Vec<String>> {
+    let folder = server_on(disk, lab, &[fault])?;
     let folder = folder.path();
     move_log_outside(folder);
     file(folder, "writes.py", include_str!("writes.py"));
@@ -67,17 +78,20 @@ fn spoilt_calls(lab: &str, fault: &str) -> Option<Vec<String>> {
     Some(lines.lines().map(str::to_owned).collect())
 }
 
+const NO_SPACE: (&str, &str) = ("write-failure", "do = 'fail-writes', error = 'no-space'");
+
 #[test]
 fn every_kind_of_write_fails_but_only_below_the_data_folder() {
     for &lab in LABS {
-        let Some(lines) = spoilt_calls(lab, "error = 'no-space'") else {
+        let Some(lines) = spoilt_calls(lab, "ext4", NO_SPACE) else {
             continue;
         };
         let mut expected = BTreeSet::from([
             "write ENOSPC",
             "writev ENOSPC",
-            "reserved ENOSPC",
-            "fallocate ENOSPC",
+            "reserved EIO",
+            "hole ENOSPC",
+            "fallocate EIO",
             "grow EIO",
         ]);
         if lab == "netns" && cfg!(target_arch = "x86_64") {
@@ -88,6 +102,35 @@ fn every_kind_of_write_fails_but_only_below_the_data_folder() {
     }
 }
 
+#[test]
+fn a_full_disk_has_no_room_for_a_hole_and_has_some_in_reserved_space_unless_it_copies() {
+    let full = ("full-disk", "do = 'fill-disk'");
+    for (lab, disk) in LABS
+        .iter()
+        .flat_map(|lab| [(lab, "ext4"), (lab, "copy-on-write")])
+    {
+        let Some(lines) = spoilt_calls(lab, disk, full) else {
+            continue;
+        };
+        let has = |line: &str| lines.iter().any(|seen| seen == line);
+        assert!(has("hole ENOSPC"), "{lab}: {lines:?}");
+        assert_eq!(has("reserved ENOSPC"), disk != "ext4", "{lab}: {lines:?}");
+    }
+}
+
+#[test]
+fn a_write_within_a_page_fails_whole_on_ext4() {
+    let Some(folder) = server("virtual", SHORT_WRITE_AND_KILL) else {
+        return;
+    };
+    typed(folder.path(), "run").exits_with(0);
+    let journal = text_of(folder.path(), "runs/latest/injections.jsonl");
+    assert!(
+        journal.contains("n1 ended after 1 failed write"),
+        "{journal}"
+    );
+}
+
 #[cfg(slow_tests)]
 #[test]
 fn a_short_write_leaves_its_first_bytes_and_the_next_one_to_its_file_fails() {
@@ -95,9 +138,10 @@ fn a_short_write_leaves_its_first_bytes_and_the_next_one_to_its_file_fails() {
     for &lab in LABS {
         for skip in 0..3 {
             let fault = format!(
-                "error = 'io', skip = {skip}, times = 2, cut_short = true, one_file = true"
+                "do = 'fail-writes', error = 'io', skip = {skip}, times = 2, cut_short = true, \
+                 one_file = true"
             );
-            let Some(lines) = spoilt_calls(lab, &fault) else {
+            let Some(lines) = spoilt_calls(lab, TORN, ("write-failure", &fault)) else {
                 continue;
             };
             let expected = [
@@ -118,6 +162,9 @@ fn a_short_write_leaves_its_first_bytes_and_the_next_one_to_its_file_fails() {
     }
 }
 
+/// The disk on which the short lines of the example can be cut.
+const TORN: &str = "torn-appends";
+
 const SHORT_WRITE_AND_KILL: &[(&str, &str)] = &[
     (
         "write-failure",
@@ -130,7 +177,7 @@ const SHORT_WRITE_AND_KILL: &[(&str, &str)] = &[
 #[test]
 fn a_server_that_stops_at_a_short_write_passes() {
     for &lab in LABS {
-        let Some(folder) = server(lab, SHORT_WRITE_AND_KILL) else {
+        let Some(folder) = server_on(TORN, lab, SHORT_WRITE_AND_KILL) else {
             continue;
         };
         typed(folder.path(), "run").exits_with(0);
@@ -145,7 +192,7 @@ fn a_server_that_stops_at_a_short_write_passes() {
 #[test]
 fn a_server_that_overlooks_a_short_write_is_found_at_its_next_start() {
     for &lab in LABS {
-        let Some(folder) = server(lab, SHORT_WRITE_AND_KILL) else {
+        let Some(folder) = server_on(TORN, lab, SHORT_WRITE_AND_KILL) else {
             continue;
         };
         change(folder.path(), "server.py", "== len(line)", "> 0");
@@ -157,12 +204,12 @@ fn a_server_that_overlooks_a_short_write_is_found_at_its_next_start() {
 #[test]
 fn a_server_that_outlives_a_failed_write_is_restarted_without_a_planned_kill() {
     let fault = SHORT_WRITE_AND_KILL[0];
-    let Some(folder) = server("virtual", &[fault]) else {
+    let Some(folder) = server_on(TORN, "virtual", &[fault]) else {
         return;
     };
     change(folder.path(), "server.py", "== len(line)", "> 0");
     let run = typed(folder.path(), "run").exits_with(1);
-    run.says(&["JSONDecodeError", "kill-one"]);
+    run.says(&["JSONDecodeError", "kill-one", "torn-appends changed log"]);
 }
 
 #[cfg(slow_tests)]
@@ -202,7 +249,7 @@ fn a_fault_under_which_no_write_fails_does_not_count() {
 fn a_fault_that_has_missed_once_is_tried_again() {
     let misses = ("write-failure", "do = 'fail-writes', skip = 100000");
     let faults = [&[misses], SHORT_WRITE_AND_KILL].concat();
-    let Some(folder) = server("virtual", &faults) else {
+    let Some(folder) = server_on(TORN, "virtual", &faults) else {
         return;
     };
     change(folder.path(), "server.py", "== len(line)", "> 0");

@@ -44,7 +44,9 @@ def submit(queue: ctypes.c_long, file: int) -> None:
 
 
 def write_in_turn() -> None:
-    log, vector, reserved, grown = (new_file(DATA / name) for name in "abcd")
+    log, vector, reserved, grown, sparse = (new_file(DATA / name) for name in "abcde")
+    os.ftruncate(sparse, 1 << 26)
+    holes = iter(range(0, 1 << 26, 1 << 16))
     outside = new_file(Path(tempfile.mkdtemp(dir=DATA.parent), "outside"))
     os.posix_fallocate(reserved, 0, 8192)
     queue = ctypes.c_long()
@@ -56,6 +58,7 @@ def write_in_turn() -> None:
         in_vector += BYTES[: attempt("writev", lambda: os.writev(vector, [b"", b"012", BYTES[3:]]))]
         attempt("reserved", lambda: os.pwrite(reserved, BYTES, 4093))
         attempt("fallocate", lambda: os.posix_fallocate(reserved, 0, 4096))
+        attempt("hole", lambda: os.pwrite(sparse, BYTES, next(holes, 0)))
         attempt("grow", lambda: os.ftruncate(grown, 1))
         attempt("shrink", lambda: os.ftruncate(grown, 0))
         attempt("outside", lambda: os.write(outside, BYTES))

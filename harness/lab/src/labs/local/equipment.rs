@@ -104,7 +104,7 @@ impl Equipment {
                 supervisor.intercept_renames();
             }
             if needs_write_interception(plan) {
-                supervisor.intercept_writes(&data);
+                supervisor.intercept_writes(&data, disk_rules.clone());
             }
             self.supervisors.insert(node, Arc::new(supervisor));
         }
@@ -208,8 +208,13 @@ impl Equipment {
         };
         let mut text = String::new();
         for (node, supervisor) in &self.supervisors {
-            let effects = supervisor.disk().map(|disk| disk.effects(node));
-            for effect in effects.transpose()?.unwrap_or_default() {
+            let mut effects = supervisor.write_effects();
+            if let Some(disk) = supervisor.disk() {
+                effects.extend(disk.effects()?);
+            }
+            for (rule, paths) in effects {
+                let paths = paths.iter().map(|path| path.display().to_string());
+                let effect = RuleEffect::new(node.clone(), rule, paths.collect());
                 text += &(serde_json::to_string(&effect)? + "\n");
             }
         }

@@ -2,20 +2,20 @@
 
 use std::fs::{self, Metadata};
 use std::io::{self, Write};
+use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use testimony_box::inside;
 use testimony_engine::WriteError;
 
 use super::caller::{AsyncOperation, BUFFERS_MAX, Caller, OpenState, as_c_int};
+use super::room::{PAGE_BYTES, Reservations, is_page_written};
 use crate::os::kernel::{self, Decision, StoppedCall};
 use crate::os::seccomp::is_native;
 
-/// Linux writes a file page by page, and a full disk counts its room in pages.
-const PAGE_BYTES: u64 = 4_096;
-/// The unit of `st_blocks`.
-const SECTOR_BYTES: u64 = 512;
+/// The modes of `fallocate` that reserve space. The others free or move a range.
+const RESERVING: i32 = libc::FALLOC_FL_KEEP_SIZE | libc::FALLOC_FL_ZERO_RANGE;
 /// The most bytes of a write that is cut short.
 const PART_MAX: u64 = 1 << 20;
 
@@ -25,6 +25,13 @@ pub(super) struct DataWrite {
     descriptor: u64,
     file: Metadata,
     form: WriteForm,
+}
+
+/// The part of a write that was made.
+pub(super) struct ShortWrite {
+    pub(super) bytes: usize,
+    /// Whether it ends within a page.
+    pub(super) is_torn: bool,
 }
 
 enum WriteForm {
@@ -37,8 +44,8 @@ enum WriteForm {
     },
     /// A write with flags, or one whose bytes come from another descriptor.
     Other,
-    /// `fallocate`, up to this offset.
-    Allocation(u64),
+    /// `fallocate` of these bytes.
+    Allocation(Range<u64>),
     /// An `ftruncate` to a larger size.
     Growth,
     /// A write among the requests of `io_submit`.
@@ -85,10 +92,7 @@ impl DataWrite {
                 WriteForm::of_buffers(&buffers, has_offset.then_some(args[3]))?
             }
             libc::SYS_sendfile | libc::SYS_copy_file_range | libc::SYS_splice => WriteForm::Other,
-            // The other modes of `fallocate` free or move a range.
-            libc::SYS_fallocate if as_c_int(args[1]) & !libc::FALLOC_FL_KEEP_SIZE == 0 => {
-                WriteForm::Allocation(args[2].saturating_add(args[3]))
-            }
+            libc::SYS_fallocate => WriteForm::Allocation(reserved_by(call)?),
             libc::SYS_ftruncate if args[1] > file.len() => WriteForm::Growth,
             libc::SYS_io_submit => WriteForm::Asynchronous,
             _ => return None,
@@ -106,18 +110,46 @@ impl DataWrite {
         self.file.ino()
     }
 
-    /// Whether a full disk has room for none of the call's bytes. The virtual lab does not show
-    /// space that was reserved beyond a file's end, so a write into that counts too.
-    pub(super) fn needs_room(&self) -> bool {
-        let pages = self.file.len().next_multiple_of(PAGE_BYTES);
-        let room = pages.max(self.file.blocks() * SECTOR_BYTES);
-        match self.form {
-            WriteForm::Buffers { offset, .. } => {
-                let open = self.caller.open_state(self.descriptor);
-                open.is_ok_and(|open| self.start(offset, &open) >= room)
+    /// The file's path below the folder `data`.
+    pub(super) fn path_below(&self, data: &Path) -> Option<PathBuf> {
+        let path = fs::read_link(self.caller.descriptor_path(self.descriptor)).ok()?;
+        Some(path.strip_prefix(data).ok()?.to_owned())
+    }
+
+    /// Whether a full disk has room for none of the call's bytes, or not for all of an allocation.
+    pub(super) fn needs_room(&self, reserved: &Reservations) -> bool {
+        let Some([first, last]) = self.first_and_last_byte() else {
+            return false;
+        };
+        let is_allocation = matches!(self.form, WriteForm::Allocation(_));
+        !self.has_room_at(first, reserved) || (is_allocation && !self.has_room_at(last, reserved))
+    }
+
+    /// Whether the call stays within reserved space or older content, so that it cannot run out of
+    /// room on ext4. An append can, wherever it happens to begin.
+    pub(super) fn has_own_room(&self, reserved: &Reservations) -> bool {
+        let is_own = |byte: u64| {
+            reserved.has(self.inode(), byte)
+                || (byte < self.file.len() && self.has_room_at(byte, reserved))
+        };
+        self.first_and_last_byte()
+            .is_some_and(|bytes| bytes.into_iter().all(is_own))
+    }
+
+    fn has_room_at(&self, byte: u64, reserved: &Reservations) -> bool {
+        reserved.has(self.inode(), byte)
+            || is_page_written(&self.caller.descriptor_path(self.descriptor), byte)
+    }
+
+    /// `None` if the lab does not know where the call writes.
+    fn first_and_last_byte(&self) -> Option<[u64; 2]> {
+        match &self.form {
+            WriteForm::Buffers { offset, total, .. } => {
+                let start = self.start(*offset, &self.caller.open_state(self.descriptor).ok()?);
+                Some([start, start.saturating_add(total - 1)])
             }
-            WriteForm::Allocation(end) => end > room,
-            WriteForm::Other | WriteForm::Growth | WriteForm::Asynchronous => false,
+            WriteForm::Allocation(bytes) => Some([bytes.start, bytes.end.saturating_sub(1)]),
+            WriteForm::Other | WriteForm::Growth | WriteForm::Asynchronous => None,
         }
     }
 
@@ -131,9 +163,9 @@ impl DataWrite {
         })
     }
 
-    /// Writes a first part of the call's bytes. `None` if Linux would not cut this call short, and
-    /// then nothing was written.
-    pub(super) fn cut_short(&self) -> Option<Decision> {
+    /// Writes a first part of the call's bytes. `None` if the disk would not cut this call short,
+    /// and then nothing was written.
+    pub(super) fn cut_short(&self, tears_appends: bool) -> Option<ShortWrite> {
         let WriteForm::Buffers {
             first: [address, length],
             total,
@@ -147,18 +179,23 @@ impl DataWrite {
             return None;
         }
         let start = self.start(offset, &open);
-        let bytes = short_length(start, total, length, self.file.len())?;
-        let bytes = usize::try_from(bytes).ok()?;
+        let tears_from = if tears_appends {
+            self.file.len()
+        } else {
+            u64::MAX
+        };
+        let planned = short_length(start, total, length, tears_from)?;
+        let is_torn = !start.wrapping_add(planned).is_multiple_of(PAGE_BYTES);
+        let mut bytes = usize::try_from(planned).ok()?;
 
-        if inside::is_inside() {
-            return Some(Decision::Wrote(bytes));
+        if !inside::is_inside() {
+            // If a signal restarted the call now, its first bytes would be written twice.
+            if !kernel::shields_stopped_calls() {
+                return None;
+            }
+            bytes = self.write_for_caller(address, bytes, offset).ok()?;
         }
-        // If a signal restarted the call now, its first bytes would be written twice.
-        if !kernel::shields_stopped_calls() {
-            return None;
-        }
-        let written = self.write_for_caller(address, bytes, offset).ok()?;
-        (written > 0).then_some(Decision::Wrote(written))
+        (bytes > 0).then_some(ShortWrite { bytes, is_torn })
     }
 
     /// Where in the file a write begins. With `O_APPEND`, Linux ignores its offset.
@@ -199,20 +236,26 @@ impl WriteForm {
     }
 }
 
-/// How many bytes are left of a write that is cut short. It begins at `start` in a file of `size`
-/// bytes, and `first` of its `total` bytes are in its first buffer.
+/// The bytes that a call of `fallocate` reserves, if it does.
+pub(super) fn reserved_by(call: &StoppedCall) -> Option<Range<u64>> {
+    let [_, mode, offset, length, ..] = call.arguments;
+    (as_c_int(mode) & !RESERVING == 0).then(|| offset..offset.saturating_add(length))
+}
+
+/// How many bytes are left of a write that is cut short. It begins at `start`, and `first` of its
+/// `total` bytes are in its first buffer.
 ///
 /// An error ends a write only at the end of a page (`generic_perform_write` in Linux's
 /// mm/filemap.c), and servers rely on that. But a file may reach the limit of its size at any byte,
-/// as POSIX says of `write`.
-fn short_length(start: u64, total: u64, first: u64, size: u64) -> Option<u64> {
+/// as POSIX says of `write`, so a stricter disk ends it anywhere from `tears_from` on.
+fn short_length(start: u64, total: u64, first: u64, tears_from: u64) -> Option<u64> {
     let half = (total / 2).min(first).min(PART_MAX);
     let to_end_of_page = PAGE_BYTES - start % PAGE_BYTES;
     if to_end_of_page < total && to_end_of_page <= first {
         let further_pages = half.saturating_sub(to_end_of_page) / PAGE_BYTES;
         return Some(to_end_of_page + further_pages * PAGE_BYTES);
     }
-    (half > 0 && start.saturating_add(half) >= size).then_some(half)
+    (half > 0 && start.saturating_add(half) >= tears_from).then_some(half)
 }
 
 #[cfg(test)]
@@ -222,9 +265,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_short_write_ends_at_the_end_of_a_page_or_of_the_file() {
+    fn a_short_write_ends_at_the_end_of_a_page_unless_it_may_be_torn() {
         assert_eq!(short_length(7, 10, 10, 8_192), None);
         assert_eq!(short_length(7, 10, 10, 7), Some(5));
+        assert_eq!(short_length(7, 10, 10, u64::MAX), None);
         assert_eq!(short_length(4_093, 10, 10, 8_192), Some(3));
         assert_eq!(short_length(0, 32_768, 32_768, 1 << 20), Some(16_384));
 

@@ -2,15 +2,15 @@
 
 mod saves;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::convert::Infallible;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
-use testimony_engine::power::{Forgotten, RuleEffect};
+use testimony_engine::power::Forgotten;
 use testimony_engine::trigger::DiskCall;
-use testimony_engine::{Chance, DiskRules, NodeName};
+use testimony_engine::{Chance, DiskRule, DiskRules, NodeName};
 use tokio::time::Instant;
 
 pub use saves::{SaveCounts, Saves};
@@ -47,7 +47,7 @@ impl VolatileDisk {
         Err(needs_linux())
     }
 
-    pub(crate) fn effects(&self, _: &NodeName) -> io::Result<Vec<RuleEffect>> {
+    pub(crate) fn effects(&self) -> io::Result<BTreeMap<DiskRule, BTreeSet<PathBuf>>> {
         match self.0 {}
     }
 
@@ -99,7 +99,11 @@ impl Supervisor {
 
     pub(crate) fn intercept_renames(&self) {}
 
-    pub(crate) fn intercept_writes(&self, _: &Path) {}
+    pub(crate) fn intercept_writes(&self, _: &Path, _: DiskRules) {}
+
+    pub(crate) fn write_effects(&self) -> BTreeMap<DiskRule, BTreeSet<PathBuf>> {
+        match self.0 {}
+    }
 
     pub(crate) fn decide_writes(&self, _: Writes) -> WriteCounts {
         match self.0 {}

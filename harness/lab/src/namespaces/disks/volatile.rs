@@ -1,12 +1,12 @@
 //! A node's folder that forgets unsynced data at a power loss.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use testimony_engine::power::RuleEffect;
-use testimony_engine::{Chance, DiskRules, NodeName};
+use testimony_engine::{Chance, DiskRule, DiskRules};
 use tokio::time::Instant;
 
 use super::caller::Caller;
@@ -104,15 +104,9 @@ impl VolatileDisk {
         self.state().last_sync
     }
 
-    /// For each disk rule that is stricter than ext4, the paths of `node` that it has changed so
-    /// far.
-    pub(crate) fn effects(&self, node: &NodeName) -> io::Result<Vec<RuleEffect>> {
-        let effects = self.state().with(|shadow| Ok(shadow.effects().clone()))?;
-        let effects = effects.iter().map(|(rule, paths)| {
-            let paths = paths.iter().map(|path| path.display().to_string());
-            RuleEffect::new(node.clone(), *rule, paths.collect())
-        });
-        Ok(effects.collect())
+    /// For each disk rule that is stricter than ext4, the paths that it has changed so far.
+    pub(crate) fn effects(&self) -> io::Result<BTreeMap<DiskRule, BTreeSet<PathBuf>>> {
+        self.state().with(|shadow| Ok(shadow.effects().clone()))
     }
 
     /// Tells the model of durable data that an intercepted sync is about to fail.
