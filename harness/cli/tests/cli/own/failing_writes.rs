@@ -285,3 +285,23 @@ fn a_fault_that_fails_no_write_is_refused() {
     let run = typed(folder.path(), "run").exits_with(2);
     run.complains(&["`times` is at least 1"]);
 }
+
+#[test]
+fn a_server_that_has_opened_its_log_for_reading_only_is_restarted_at_the_heal() {
+    let Some(folder) = server("virtual", &[("read-only-disk", "do = 'lock-disk'")]) else {
+        return;
+    };
+    let folder = folder.path();
+    let opens = r#"open(path, "ab" if os.access(folder, os.W_OK) else "rb""#;
+    change(folder, "server.py", r#"open(path, "ab""#, opens);
+    change(folder, "server.py", "os.truncate(path, len(complete))", "");
+    change(
+        folder,
+        "server.py",
+        "os._exit(1)",
+        "raise ConnectionResetError",
+    );
+    typed(folder, "run").exits_with(0);
+    let journal = text_of(folder, "runs/latest/injections.jsonl");
+    assert!(journal.contains("was restarted"), "{journal}");
+}

@@ -195,6 +195,11 @@ impl BrokenDisk {
         let mut is_left_hanging = false;
         let outcome = if !cluster.nodes.is_running(node) {
             "ended"
+        } else if matches!(self.error, DiskError::ReadOnly) {
+            // The node has started on that disk, and may rightly keep its files open for reading
+            // only, as SQLite does.
+            cluster.nodes.kill(node).await.map_err(prefix_error(node))?;
+            "was restarted"
         } else if answers_in_time(cluster, node).await {
             if has_written {
                 let sighting = Sighting::WentOnAfterDisk { node: node.clone() };
