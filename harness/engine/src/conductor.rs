@@ -261,6 +261,13 @@ impl Conductor {
         self.injections.hold.is_awaited = is_awaited;
     }
 
+    /// Says which nodes have synced or written a data file since the cluster first served. The
+    /// faults of disks go to those.
+    #[doc(hidden)]
+    pub fn note_saving_nodes(&mut self, nodes: BTreeSet<NodeName>) {
+        self.injections.note_saving_nodes(nodes);
+    }
+
     /// The present phase of the run.
     pub fn phase(&self) -> Phase {
         self.phase

@@ -114,6 +114,11 @@ pub(crate) trait Lab: Send + Sync {
         BTreeSet::new()
     }
 
+    /// The nodes that were seen to sync or to write a data file since the set-up.
+    fn saving_nodes(&self) -> BTreeSet<NodeName> {
+        BTreeSet::new()
+    }
+
     /// An observation that may explain why the cluster does not serve, or completes nothing.
     fn clue(&self) -> Option<&'static str> {
         None

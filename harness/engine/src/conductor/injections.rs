@@ -1,6 +1,7 @@
 //! The life of every planned injection: waiting, asked for, in effect, being healed, over.
 
 pub(super) mod absences;
+mod aim;
 mod backlog;
 mod failed_writes;
 mod hold;
@@ -133,6 +134,8 @@ pub(super) struct Injections {
     needs_restart: Vec<FaultKind>,
     /// How many faults with failed writes each node has outlived since its last restart.
     outlived_writes: BTreeMap<NodeName, u32>,
+    /// The nodes that the lab has seen sync, or write a data file.
+    saving_nodes: BTreeSet<NodeName>,
     /// The kinds of faults that would now come too soon after an excuse, and how many faults were
     /// left out for that.
     pub(super) too_soon: Vec<FaultKind>,
@@ -170,6 +173,7 @@ impl Injections {
             allowed_restarts: Restarts::Any,
             needs_restart: plan.keys().findings.needs_restart.clone(),
             outlived_writes: BTreeMap::new(),
+            saving_nodes: BTreeSet::new(),
             too_soon: Vec::new(),
             spaced_out: 0,
             pacing: tempo::Pacing::of(plan),
@@ -471,7 +475,8 @@ impl Injections {
     fn action(&self, index: usize, status: Option<&ClusterStatus>) -> Result<Action, Obstacle> {
         let down = self.down();
         let leader = status.and_then(|status| status.foremost_among(|name| !down.contains(name)));
-        let action = self.list[index].planned.resolve(&self.nodes, leader)?;
+        let mut action = self.list[index].planned.resolve(&self.nodes, leader)?;
+        self.aim_at_saving_nodes(index, &mut action);
 
         if matches!(action, Action::Ambush { .. }) && self.has_real_servers() {
             // On real servers, a kill that awaits a vote or a new leader begins only in

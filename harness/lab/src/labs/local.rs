@@ -170,6 +170,7 @@ impl Lab for LocalLab {
         Box::pin(async {
             self.local.target.set_up(&self.local.cluster).await?;
             let equipment = &self.local.equipment;
+            equipment.forget_saves();
             for node in self.local.cluster.nodes.iter().map(|node| &node.name) {
                 // Count all files as synced: few systems survive a power loss during installation.
                 let settled = equipment.mark_all_synced(node);
@@ -295,6 +296,10 @@ impl Lab for LocalLab {
 
     fn refused_calls(&self) -> BTreeSet<&'static str> {
         self.local.equipment.refused_calls()
+    }
+
+    fn saving_nodes(&self) -> BTreeSet<NodeName> {
+        self.local.equipment.saving_nodes()
     }
 
     fn clue(&self) -> Option<&'static str> {

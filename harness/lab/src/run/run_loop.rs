@@ -454,6 +454,7 @@ impl RunLoop {
         self.check_resources()?;
         let status = self.observer.sample(now)?;
         let answers = self.observer.new_answers();
+        self.conductor.note_saving_nodes(self.lab.saving_nodes());
         self.node_watch.awaited_program_pid = self
             .programs
             .as_ref()

@@ -305,3 +305,22 @@ fn a_server_that_has_opened_its_log_for_reading_only_is_restarted_at_the_heal() 
     let journal = text_of(folder, "runs/latest/injections.jsonl");
     assert!(journal.contains("was restarted"), "{journal}");
 }
+
+#[test]
+fn a_fault_goes_to_a_node_that_writes() {
+    let Some(folder) = server("virtual", &[NO_SPACE]) else {
+        return;
+    };
+    let folder = folder.path();
+    // Only the primary, n1, keeps a log.
+    change(folder, SCENARIO, "nodes = 1", "nodes = 2");
+    change(folder, SCENARIO, "['n1']", "['n2']");
+    let saves = "def append(self, line):\n        if 'n2' in self.file.name:\n            return";
+    change(folder, "server.py", "def append(self, line):", saves);
+    typed(folder, "run");
+    let journal = text_of(folder, "runs/latest/injections.jsonl");
+    assert!(
+        journal.contains("n1 ended after 1 failed write"),
+        "{journal}"
+    );
+}

@@ -161,6 +161,22 @@ impl Equipment {
         supervisors.flat_map(|one| one.refused_calls()).collect()
     }
 
+    /// Forgets what the nodes have saved so far. Even a node without data may write as it starts.
+    pub(crate) fn forget_saves(&self) {
+        self.supervisors
+            .values()
+            .for_each(|supervisor| supervisor.forget_saves());
+    }
+
+    /// The nodes that have synced or written a data file since [`Self::forget_saves`].
+    pub(crate) fn saving_nodes(&self) -> BTreeSet<NodeName> {
+        let saving = self
+            .supervisors
+            .iter()
+            .filter(|(_, supervisor)| supervisor.has_saved());
+        saving.map(|(node, _)| node.clone()).collect()
+    }
+
     /// Counts a node's folder as synced, if the node can lose power.
     pub(crate) fn mark_all_synced(&self, node: &NodeName) -> io::Result<()> {
         let disk = self

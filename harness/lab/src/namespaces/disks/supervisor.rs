@@ -58,6 +58,8 @@ struct Orders {
     watcher: Option<SyncWatcher>,
     holding: Holding,
     writes: WritePolicy,
+    /// Whether a program has synced, or has written a data file.
+    has_saved: bool,
     /// The names of the system calls that were refused.
     refused_calls: BTreeSet<&'static str>,
 }
@@ -195,6 +197,15 @@ impl Supervisor {
         self.shared.orders().refused_calls.clone()
     }
 
+    pub(crate) fn forget_saves(&self) {
+        self.shared.orders().has_saved = false;
+    }
+
+    /// Whether a program has synced or written a data file since [`Self::forget_saves`].
+    pub(crate) fn has_saved(&self) -> bool {
+        self.shared.orders().has_saved
+    }
+
     /// How many syncs the node has made since the start, and how many were delayed or failed.
     pub fn counts(&self, node: &NodeName) -> SaveCounts {
         self.shared
@@ -217,6 +228,12 @@ impl Drop for Supervisor {
 }
 
 impl Orders {
+    /// Notes whether a call saves anything. Returns the answer to a write that is to be spoilt.
+    fn spoil(&mut self, call: &StoppedCall) -> Option<Decision> {
+        self.has_saved = self.has_saved || is_sync_call(call) || self.writes.is_to_data(call);
+        self.writes.spoil(call)
+    }
+
     /// Reports a sync of the node to the watcher, and counts it by its treatment.
     fn record_sync(&mut self, node: &NodeName, treatment: Saves) {
         if let Some(SyncWatcher(watcher)) = &self.watcher {
@@ -390,7 +407,7 @@ impl SupervisorThread {
                     may_wait = is_synced && self.shared.orders().stalled;
                 }
 
-                let spoilt = self.shared.orders().writes.spoil(&call);
+                let spoilt = self.shared.orders().spoil(&call);
                 match spoilt {
                     Some(decision) => decide(listener, call.id, decision),
                     None if may_wait => self.admit(node, listener, call),

@@ -135,6 +135,12 @@ impl Supervisor {
         match self.0 {}
     }
 
+    pub(crate) fn forget_saves(&self) {}
+
+    pub(crate) fn has_saved(&self) -> bool {
+        match self.0 {}
+    }
+
     pub(crate) fn has_processes(&self) -> bool {
         match self.0 {}
     }

@@ -61,6 +61,12 @@ impl WritePolicy {
         self.data.is_some()
     }
 
+    /// Whether writes are intercepted, and this call is one to a data file.
+    pub(super) fn is_to_data(&self, call: &StoppedCall) -> bool {
+        let data = self.data.as_ref();
+        data.is_some_and(|data| DataWrite::of(call, data).is_some())
+    }
+
     /// The answer to a call that is to fail or be cut short. `None` for every other call.
     pub(super) fn spoil(&mut self, call: &StoppedCall) -> Option<Decision> {
         let decision = self.decide(call);
