@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
-    Target,
+    Action, BoxFuture, Client, ClientOptions, Cluster, Nanos, NodeName, NodeStatus, Plan,
+    ProcessId, Target,
 };
 use tokio::sync::mpsc;
 
@@ -117,6 +117,11 @@ pub(crate) trait Lab: Send + Sync {
     /// The nodes that were seen to sync or to write a data file since the set-up.
     fn saving_nodes(&self) -> BTreeSet<NodeName> {
         BTreeSet::new()
+    }
+
+    /// When the lab last made a disk call of the node fail.
+    fn last_failed_disk_call(&self, _node: &NodeName) -> Option<Nanos> {
+        None
     }
 
     /// An observation that may explain why the cluster does not serve, or completes nothing.

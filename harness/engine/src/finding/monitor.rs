@@ -234,7 +234,7 @@ impl Monitor {
 
         // A recent fault may explain the panic.
         let since = now - self.patience.aftermath();
-        let excuse = if self.faults.has_failed_disk(node, since) {
+        let excuse = if self.faults.has_failed_call(node, since) {
             Some(Excuse::FailedDisk)
         } else if self.faults.damaged.contains(node) {
             Some(Excuse::DamagedData)

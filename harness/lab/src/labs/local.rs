@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, Cluster, NodeName, NodeStatus, Plan, ProcessId,
-    RunSpec, Target,
+    Action, BoxFuture, Client, ClientOptions, Cluster, Nanos, NodeName, NodeStatus, Plan,
+    ProcessId, RunSpec, Target,
 };
 
 use crate::lab::error::LabError;
@@ -128,6 +128,7 @@ fn scheduled_fault_ids(plan: &RunSpec) -> Option<BTreeSet<u64>> {
 pub(crate) struct LocalLab {
     local: Arc<LocalCluster>,
     power: Arc<Power>,
+    clock: Clock,
     host: Option<Arc<LabHost>>,
     /// The ids of the scheduled injections, if the plan has triggers. An injection with any other
     /// id comes from a trigger.
@@ -144,6 +145,7 @@ impl LocalLab {
         LocalLab {
             power: Arc::new(Power::new(Arc::clone(&local), plan, folder, clock)),
             local,
+            clock,
             host: None,
             scheduled_fault_ids: None,
         }
@@ -300,6 +302,11 @@ impl Lab for LocalLab {
 
     fn saving_nodes(&self) -> BTreeSet<NodeName> {
         self.local.equipment.saving_nodes()
+    }
+
+    fn last_failed_disk_call(&self, node: &NodeName) -> Option<Nanos> {
+        let (supervisor, _) = self.local.equipment.supervisor(node)?;
+        Some(self.clock.point(supervisor.last_failed_call()?))
     }
 
     fn clue(&self) -> Option<&'static str> {

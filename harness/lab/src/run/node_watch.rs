@@ -349,6 +349,10 @@ impl NodeWatch {
             Arc::new(move |line| wanted.reason_to_keep(&secrets.restore(line)))
         });
         self.logs.read(ended, sieve, |node, stream, line| {
+            // Ask only now, since the call may have failed just before the line was written.
+            if let Some(at) = self.lab.last_failed_disk_call(node) {
+                monitor.disk_call_failed(at, node);
+            }
             monitor.logged_redacted(now, node, stream, line, &self.secrets.restore(line));
         });
     }

@@ -324,3 +324,14 @@ fn a_fault_goes_to_a_node_that_writes() {
         "{journal}"
     );
 }
+
+#[test]
+fn a_panic_just_after_a_failed_write_is_excused_and_quoted() {
+    let Some(folder) = server("virtual", &[NO_SPACE]) else {
+        return;
+    };
+    let panics = "os.write(2, b'panic: cannot save\\n'); raise ConnectionResetError";
+    change(folder.path(), "server.py", "os._exit(1)", panics);
+    let run = typed(folder.path(), "run").exits_with(0);
+    run.says(&["panic: cannot save"]);
+}

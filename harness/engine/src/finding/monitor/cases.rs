@@ -156,6 +156,7 @@ fn apply_node_event(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &
             monitor.exited_with(now, node, Some(exit), shortage);
         }
         ("writes", "again") => monitor.went_on_after_disk(node.clone()),
+        ("fails", "a disk call") => monitor.disk_call_failed(now, node),
         ("is", "a member") => monitor.member_answered(now, node, true),
         ("is", words) if words.starts_with("behind") => stay_behind(monitor, now, node, words),
         ("is", words) if words.starts_with("silent") => stay_silent(monitor, now, node, words),

@@ -94,6 +94,12 @@ impl Monitor {
         self.ended.push(record);
     }
 
+    /// Says when the lab last failed a disk call of a node. That may explain its next lines.
+    #[doc(hidden)]
+    pub fn disk_call_failed(&mut self, at: Nanos, node: &NodeName) {
+        self.faults.calls_failed_at.insert(node.clone(), at);
+    }
+
     /// A node has outlived a failure of its writes: it has written again, and has answered.
     #[doc(hidden)]
     pub fn went_on_after_disk(&mut self, node: NodeName) {

@@ -60,6 +60,8 @@ struct Orders {
     writes: WritePolicy,
     /// Whether a program has synced, or has written a data file.
     has_saved: bool,
+    /// When a sync or a write was last failed or cut short.
+    last_failed_call: Option<tokio::time::Instant>,
     /// The names of the system calls that were refused.
     refused_calls: BTreeSet<&'static str>,
 }
@@ -206,6 +208,10 @@ impl Supervisor {
         self.shared.orders().has_saved
     }
 
+    pub(crate) fn last_failed_call(&self) -> Option<tokio::time::Instant> {
+        self.shared.orders().last_failed_call
+    }
+
     /// How many syncs the node has made since the start, and how many were delayed or failed.
     pub fn counts(&self, node: &NodeName) -> SaveCounts {
         self.shared
@@ -231,7 +237,9 @@ impl Orders {
     /// Notes whether a call saves anything. Returns the answer to a write that is to be spoilt.
     fn spoil(&mut self, call: &StoppedCall) -> Option<Decision> {
         self.has_saved = self.has_saved || is_sync_call(call) || self.writes.is_to_data(call);
-        self.writes.spoil(call)
+        let decision = self.writes.spoil(call)?;
+        self.last_failed_call = Some(now().into());
+        Some(decision)
     }
 
     /// Reports a sync of the node to the watcher, and counts it by its treatment.
@@ -451,6 +459,7 @@ impl SupervisorThread {
 
     fn fail(&self, listener: &OwnedFd, call: &StoppedCall) {
         self.shared.disk.iter().for_each(|disk| disk.fail(call));
+        self.shared.orders().last_failed_call = Some(now().into());
         decide(listener, call.id, Decision::Fail(libc::EIO));
     }
 

@@ -141,6 +141,10 @@ impl Supervisor {
         match self.0 {}
     }
 
+    pub(crate) fn last_failed_call(&self) -> Option<Instant> {
+        match self.0 {}
+    }
+
     pub(crate) fn has_processes(&self) -> bool {
         match self.0 {}
     }
