@@ -37,6 +37,7 @@ const KNOWN: &[&str] = &[
     "javac",
     "jsonschema",
     "linux",
+    "lmdb",
     "namespaces",
     "nats",
     "node",

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use prerequisites::skip_without;
 use testimony_engine::{Draft, Plan};
 use testimony_systems::{scenario, targets};
 
@@ -77,6 +78,11 @@ fn run_store(lab: &str, way: &str) -> Option<Answer> {
     }
     let folder = tempfile::tempdir().expect("a temporary folder");
     file(folder.path(), "store.py", include_str!("power/store.py"));
+    file(
+        folder.path(),
+        "engines.py",
+        include_str!("power/engines.py"),
+    );
     let scenario = include_str!("power/store.toml").replace("python3", PYTHON);
     file(folder.path(), "scenario.toml", scenario);
     Some(typed(
@@ -110,6 +116,37 @@ fn an_unused_descriptor_with_o_dsync_saves_nothing() {
     for run in LABS.iter().filter_map(|lab| run_store(lab, "idle-dsync")) {
         run.exits_with(1).says(&["n1 never synced"]);
     }
+}
+
+/// Asserts the exit code of each way to run an engine.
+fn assert_exits(ways: &[(&str, i32)]) {
+    for (way, code) in ways {
+        for run in LABS.iter().filter_map(|lab| run_store(lab, way)) {
+            assert_eq!(run.code, *code, "{way}: {}", run.stdout);
+        }
+    }
+}
+
+#[test]
+fn sqlite_loses_writes_only_without_its_syncs() {
+    assert_exits(&[("sqlite-wal-full", 0), ("sqlite-wal-off", 1)]);
+}
+
+/// SQLite commits by removing its journal, and syncs that only with `EXTRA`: see
+/// <https://sqlite.org/pragma.html#pragma_synchronous>.
+#[cfg(slow_tests)]
+#[test]
+fn sqlite_with_a_journal_needs_the_sync_of_its_folder() {
+    assert_exits(&[("sqlite-delete-extra", 0), ("sqlite-delete-full", 1)]);
+}
+
+#[test]
+fn lmdb_loses_writes_only_without_its_syncs() {
+    let library = format!("/usr/lib/{}-linux-gnu/liblmdb.so.0", std::env::consts::ARCH);
+    if !Path::new(&library).exists() {
+        return skip_without("lmdb", "install Debian's liblmdb0");
+    }
+    assert_exits(&[("lmdb-sync", 0), ("lmdb-nosync", 1)]);
 }
 
 /// Commit 722ff9e wrote the plan from the scenario.

@@ -58,7 +58,14 @@ def answer(request):
     return f"HTTP/1.1 {status} -\r\nContent-Length: {len(body or '')}\r\n\r\n{body or ''}"
 
 
-store = Mapped() if way == "mapped" else Log()
+if way in ("dsync", "idle-dsync", "elsewhere"):
+    store = Log()
+elif way == "mapped":
+    store = Mapped()
+else:
+    from engines import open_engine
+
+    store = open_engine(data, way)
 listener = socket.create_server((ip, int(port)))
 sockets = [listener]
 while True:
