@@ -332,6 +332,35 @@ mod tests {
     }
 
     #[test]
+    fn the_reason_of_an_exception_group_is_its_innermost_exception() {
+        let group = r#"  + Exception Group Traceback (most recent call last):
+  |   File "server.py", line 44, in <module>
+  |     asyncio.run(main())
+  | ExceptionGroup: unhandled errors in a TaskGroup (1 sub-exception)
+  +-+---------------- 1 ----------------
+    | Traceback (most recent call last):
+    |   File "server.py", line 33, in compact
+    |     raise KeyError("no such snapshot")
+    | KeyError: 'no such snapshot'
+    +------------------------------------"#;
+        assert_eq!(
+            reason(&last_lines(group)).unwrap(),
+            "KeyError: 'no such snapshot'"
+        );
+    }
+
+    #[test]
+    fn the_reason_of_a_full_heap_of_node_js_is_its_fatal_error() {
+        let error = "FATAL ERROR: Reached heap limit";
+        let frames = (1..=12).map(|number| format!("{number:2}: 0x195e476 [node]\n"));
+        let output = format!(
+            "{error}\n----- Native stack trace -----\n{}",
+            String::from_iter(frames)
+        );
+        assert_eq!(reason(&last_lines(&output)).unwrap(), error);
+    }
+
+    #[test]
     fn the_reason_is_found_where_each_language_says_it() {
         let trace = "main.main()\n\t/x.go:4\n".repeat(50);
         let go = format!("listening\npanic: no leader\n\ngoroutine 1 [running]:\n{trace}");

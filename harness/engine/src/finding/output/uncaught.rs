@@ -20,6 +20,8 @@ pub(super) struct PythonCrash {
     printed: usize,
     /// Where the frames of the last traceback begin in `lines`.
     frames_from: usize,
+    /// Whether the traceback stands in the box of an `ExceptionGroup`.
+    is_boxed: bool,
     stage: Stage,
 }
 
@@ -37,6 +39,14 @@ enum Stage {
 impl PythonCrash {
     /// Takes the next line that is not empty.
     pub(super) fn push(&mut self, line: &str) {
+        // A group draws a box around each of its exceptions, and prints the innermost last.
+        let margin = line.strip_prefix("  ").map_or("", str::trim_start);
+        let boxed = margin.strip_prefix("| ");
+        if margin.starts_with("+-") || margin.trim_end() == "|" {
+            return;
+        }
+        let line = boxed.unwrap_or(line);
+
         let is_indented = line.starts_with(' ');
         self.stage = match self.stage {
             _ if line == TRACEBACK => {
@@ -44,6 +54,7 @@ impl PythonCrash {
                     *self = PythonCrash::default();
                 }
                 self.frames_from = self.lines.len() + 1;
+                self.is_boxed = boxed.is_some();
                 Stage::Frames
             }
             Stage::Frames if is_indented => Stage::Frames,
@@ -75,10 +86,11 @@ impl PythonCrash {
         }
     }
 
-    /// The summary of the traceback with which the output ends, if that is too long to quote whole.
+    /// The summary of the traceback with which the output ends, if that is too long to quote whole,
+    /// or stands in a box.
     pub(super) fn summary(&self) -> Option<&[String]> {
-        let is_long = self.stage == Stage::Exception && self.printed > LINES_MAX;
-        is_long.then_some(&self.lines)
+        let is_needed = self.is_boxed || self.printed > LINES_MAX;
+        (self.stage == Stage::Exception && is_needed).then_some(&self.lines)
     }
 }
 
@@ -88,11 +100,24 @@ pub(super) struct NodeJsCrash {
     /// The last line that was not indented, and the first frames after it.
     lines: Vec<String>,
     has_ended: bool,
+    /// If the output ends with a fatal error, such as a full heap: how many lines of its native
+    /// stack have followed.
+    after_fatal: Option<usize>,
 }
 
 impl NodeJsCrash {
     /// Takes the next line that is not empty.
     pub(super) fn push(&mut self, line: &str) {
+        let frame = line.trim_start().split_once(": 0x");
+        let is_native_frame = frame.is_some_and(|(number, _)| number.parse::<u32>().is_ok());
+        if let Some(count) = &mut self.after_fatal
+            && (is_native_frame || line.contains("Native stack trace"))
+        {
+            *count += 1;
+            return;
+        }
+        self.after_fatal = line.starts_with("FATAL ERROR: ").then_some(0);
+
         // Node.js prints the error's properties in braces after its frames, and then its version.
         self.has_ended = line.starts_with("Node.js v");
         if self.has_ended || line == "}" {
@@ -109,6 +134,6 @@ impl NodeJsCrash {
     /// The error with which the output ends, and its first frames.
     pub(super) fn beginning(&self) -> Option<&[String]> {
         let has_frames = self.lines.len() > 1;
-        (self.has_ended && has_frames).then_some(&self.lines)
+        (self.after_fatal > Some(0) || (self.has_ended && has_frames)).then_some(&self.lines)
     }
 }
