@@ -17,7 +17,7 @@ use crate::launcher::{self, Ended, Launch, PASS, VIOLATION};
 use crate::measure::campaigns::{targets, text};
 use crate::measure::hunts::CORRECT;
 use crate::toolbox;
-use mistakes::{SCENARIO, Switch, TRIALS, Trial};
+use mistakes::{SCENARIO, STORE_TESTS, StoreTest, Switch};
 
 /// How the README's first command begins. Our program's arguments follow.
 const CARGO_RUN: &str = "cargo run --release -- ";
@@ -71,17 +71,17 @@ impl Gate {
     /// Tests the small store with each mistake and without, two tests at a time.
     fn try_all_mistakes(&self) -> Result<Vec<Result<()>>> {
         let mut tests = Vec::new();
-        for trial in TRIALS {
-            tests.push((trial, None, PASS));
-            for (switch, code) in trial.rows {
-                tests.push((trial, Some(switch), *code));
+        for test in STORE_TESTS {
+            tests.push((test, None, PASS));
+            for (switch, code) in test.rows {
+                tests.push((test, Some(switch), *code));
             }
         }
 
         let halves = toolbox::side_by_side([0, 1], |first| {
             let mut results = Vec::new();
-            for (trial, switch, code) in tests.iter().skip(first).step_by(2) {
-                results.push(self.try_store(trial, *switch, *code));
+            for (test, switch, code) in tests.iter().skip(first).step_by(2) {
+                results.push(self.try_store(test, *switch, *code));
             }
             Ok(results)
         })?;
@@ -89,10 +89,10 @@ impl Gate {
     }
 
     /// Tests the small store with at most one mistake, in a folder that no other test has used.
-    fn try_store(&self, trial: &Trial, switch: Option<&Switch>, expected: i32) -> Result<()> {
+    fn try_store(&self, test: &StoreTest, switch: Option<&Switch>, expected: i32) -> Result<()> {
         let xtask = Value::from(std::env::current_exe()?.to_string_lossy());
-        let mut scenario = [SCENARIO, trial.access].concat();
-        let mut command = trial.command.to_owned();
+        let mut scenario = [SCENARIO, test.access].concat();
+        let mut command = test.command.to_owned();
         match switch {
             Some(Switch::Server(mistake)) => command += &format!(" --set MISTAKE={mistake}"),
             Some(Switch::Scenario(right, wrong)) => scenario = scenario.replace(right, wrong),

@@ -27,7 +27,7 @@ client.command = [XTASK, "store-client"]
 "#;
 
 /// A command that passes, and the mistakes with which it must not.
-pub(super) struct Trial {
+pub(super) struct StoreTest {
     pub(super) command: &'static str,
     /// The end of the scenario, which says how to call the store.
     pub(super) access: &'static str,
@@ -45,8 +45,8 @@ pub(super) enum Switch {
     Command(&'static str, &'static str),
 }
 
-pub(super) const TRIALS: &[Trial] = &[
-    Trial {
+pub(super) const STORE_TESTS: &[StoreTest] = &[
+    StoreTest {
         command: "run store.toml --seed 1 --time 4s --nemesis none",
         access: HTTP,
         rows: &[
@@ -58,7 +58,7 @@ pub(super) const TRIALS: &[Trial] = &[
             (Switch::Command("store.toml ", ""), NOT_RUN),
         ],
     },
-    Trial {
+    StoreTest {
         command: "run store.toml --seed 1 --time 10s --nemesis kill-leader",
         access: HTTP,
         rows: &[
@@ -66,22 +66,22 @@ pub(super) const TRIALS: &[Trial] = &[
             (Switch::Scenario("tempo.measured = false", ""), BROKEN),
         ],
     },
-    Trial {
+    StoreTest {
         command: "run store.toml --seed 1 --time 4s --nemesis write-failure --nodes 1",
         access: HTTP,
         rows: &[(Switch::Server("careless"), VIOLATION)],
     },
-    Trial {
+    StoreTest {
         command: "run store.toml --seed 1 --time 4s --nemesis power-loss-all",
         access: HTTP,
         rows: &[(Switch::Server("elsewhere"), BROKEN)],
     },
-    Trial {
+    StoreTest {
         command: "run store.toml --seed 1 --time 2s --nemesis isolate-leader --lab process",
         access: HTTP,
         rows: &[(Switch::Server("bypass"), BROKEN)],
     },
-    Trial {
+    StoreTest {
         command: "hunt store.toml --seeds 0..3 --time 3s --no-shrink",
         access: HTTP,
         rows: &[
@@ -96,7 +96,7 @@ pub(super) const TRIALS: &[Trial] = &[
             ),
         ],
     },
-    Trial {
+    StoreTest {
         command: "run store.toml --seed 1 --time 2s --nemesis none",
         access: CLIENT_PROGRAM,
         rows: &[(Switch::Server("blind-cas"), VIOLATION)],

@@ -29,7 +29,8 @@ impl Files {
         let mut settings = [0; size_of::<libc::termios2>()];
         let control_modes = (libc::B38400 | libc::CS8 | libc::CREAD).to_ne_bytes();
         settings[CONTROL_MODES_AT..][..control_modes.len()].copy_from_slice(&control_modes);
-        let is_among = |requests: &[libc::Ioctl]| requests.iter().any(|it| is_request(call, *it));
+        let is_among =
+            |requests: &[libc::Ioctl]| requests.iter().any(|request| is_request(call, *request));
         let answer: &[u8] = if is_request(call, TCGETS) {
             &settings[..TERMIOS_BYTES]
         } else if is_request(call, TCGETS2) {

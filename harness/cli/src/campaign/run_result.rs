@@ -244,7 +244,10 @@ impl RunResult {
         if !self.is_judged() {
             return;
         }
-        let drawn = self.drawn.as_ref().filter(|_| self.id.first_run.is_none());
+        let drawn = match self.id.first_run {
+            Some(_) => None,
+            None => self.drawn.as_ref(),
+        };
         let had = debts.owed.iter().filter(|debt| {
             debt.is_completed_in(&self.summary)
                 || drawn.is_some_and(|run| debt.is_in(&run.settings, &run.circumstances.faults))

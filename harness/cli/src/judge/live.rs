@@ -12,7 +12,7 @@ use testimony_history::{
 };
 
 use crate::files::compression;
-use crate::files::history_file::untested::{Access, TestedUpdates, Told, has_updated};
+use crate::files::history_file::untested::{KeyUse, TestedUpdates, Told, has_updated};
 use crate::files::reading::initial;
 use crate::files::reading::options::Reading;
 use crate::shell::console;
@@ -321,7 +321,7 @@ fn measure(event: &Paired, tested: &mut TestedUpdates<Value>) {
         return;
     };
     let mut add = |key, has_updated, told| {
-        tested.add(Access {
+        tested.add(KeyUse {
             key,
             has_updated,
             told,

@@ -253,8 +253,9 @@ impl Faults {
         has_failed && !self.past_broken_disk.contains(node)
     }
 
-    /// Like [`Self::has_failed_disk`], but a call of the node must have failed from `since` on. On a
-    /// full or a read-only disk the kernel fails calls that the lab does not see, so any may have.
+    /// Like [`Self::has_failed_disk`], but a call of the node must have failed from `since` on. On
+    /// a full or a read-only disk the kernel fails calls that the lab does not see, so any may
+    /// have.
     pub(super) fn has_failed_call(&self, node: &NodeName, since: Nanos) -> bool {
         let may_have_failed_unseen = self.since(since).any(|action| {
             matches!(action, Action::FillDisk { .. } | Action::LockDisk { .. })

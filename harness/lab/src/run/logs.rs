@@ -155,7 +155,9 @@ impl LogFile {
         }
 
         let mut text = String::new();
-        let sifter = self.sifter.take_if(|it| must_wait || it.is_finished());
+        let sifter = self
+            .sifter
+            .take_if(|sifter| must_wait || sifter.is_finished());
         if let Some(Ok(sifted)) = sifter.map(JoinHandle::join) {
             self.read = sifted.end;
             text = sifted.text;

@@ -39,7 +39,7 @@ impl Told {
 }
 
 /// One call, or one step of a transaction.
-pub(crate) struct Access<K> {
+pub(crate) struct KeyUse<K> {
     /// `None` stands for all keys.
     pub(crate) key: Option<K>,
     pub(crate) has_updated: bool,
@@ -77,7 +77,7 @@ impl<K: Clone + Eq + Hash> TestedUpdates<K> {
     }
 
     /// Adds the next access, in the order of the calls.
-    pub(crate) fn add(&mut self, access: Access<K>) {
+    pub(crate) fn add(&mut self, access: KeyUse<K>) {
         self.updates += u64::from(access.has_updated);
         let change = match access.told {
             Told::State => return self.answer(access),
@@ -98,7 +98,7 @@ impl<K: Clone + Eq + Hash> TestedUpdates<K> {
         self.updates > 0 && (self.updates - unread) * TESTED_ONE_IN >= self.updates
     }
 
-    fn is_being_read(&self, update: &Access<K>) -> bool {
+    fn is_being_read(&self, update: &KeyUse<K>) -> bool {
         let until = match &update.key {
             Some(key) => self.answered_until.get(key).copied().unwrap_or(0),
             None => self.any_answered_until,
@@ -106,7 +106,7 @@ impl<K: Clone + Eq + Hash> TestedUpdates<K> {
         until.max(self.all_answered_until) > update.called
     }
 
-    fn answer(&mut self, access: Access<K>) {
+    fn answer(&mut self, access: KeyUse<K>) {
         self.unread_of_all_keys = 0;
         self.any_answered_until = self.any_answered_until.max(access.returned);
         let Some(key) = access.key else {
@@ -186,7 +186,7 @@ impl HistoryFile {
                     first_write_end = first_write_end.min(span.returned);
                     Told::Nothing
                 };
-                tested.add(Access {
+                tested.add(KeyUse {
                     key: Some(step.key()),
                     has_updated: !step.reads(),
                     told,
@@ -241,7 +241,7 @@ fn has_writes(all: &Transactions) -> bool {
 fn tests_updates(rows: &[Row]) -> bool {
     let mut tested = TestedUpdates::new();
     for row in rows {
-        tested.add(Access {
+        tested.add(KeyUse {
             key: (row.key != ValueId::ABSENT).then_some(row.key),
             has_updated: has_updated(row.action, row.fate),
             told: told_by(row),

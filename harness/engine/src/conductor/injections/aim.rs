@@ -1,5 +1,5 @@
-//! Aims the faults of disks at nodes that write. On a node that keeps no files, such as the front of
-//! a store, they would wait in vain for a call to fail.
+//! Aims the faults of disks at nodes that write. On a node that keeps no files, such as the front
+//! of a store, they would wait in vain for a call to fail.
 
 use std::collections::BTreeSet;
 

@@ -17,14 +17,14 @@ use crate::fault::{Fault, FaultKind, PlannedInjection, Selector};
 const OUTLIVED_MAX: u32 = 2;
 
 impl Conductor {
-    /// Counts a fault that was healed just now against the nodes that have outlived it, or forgets the
-    /// nodes that it has restarted.
+    /// Counts a fault that was healed just now against the nodes that have outlived it, or forgets
+    /// the nodes that it has restarted.
     pub(in crate::conductor) fn follow_failed_writes(&mut self, id: u64) {
         let injections = &mut self.injections;
         let Some(healed) = injections.list.iter().find(|one| one.planned.id == id) else {
             return;
         };
-        let Some(action) = healed.action.clone().filter(|_| healed.verified) else {
+        let (Some(action), true) = (healed.action.clone(), healed.verified) else {
             return;
         };
         if action.restarts() || healed.planned.kind.is_among(&injections.needs_restart) {

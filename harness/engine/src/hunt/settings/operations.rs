@@ -28,14 +28,17 @@ impl OfferedWorkloads {
         let is_chosen = scenario.draft.chooses_calls()
             || scenario.draft.names_a_promise()
             || scenario.keys.own_test.workload.is_some();
-        let Some(offer) = usual.offer().filter(|_| !is_chosen) else {
+        if is_chosen {
+            return Ok(Self::default());
+        }
+        let Some(offer) = usual.offer() else {
             return Ok(Self::default());
         };
 
         let mut workloads = offer.workloads();
-        workloads.retain(|workload| {
+        workloads.retain(|&(kind, mix)| {
             let mut switched = scenario.clone();
-            switched.draft.workload = Some(draft_of(*workload, scenario));
+            switched.draft.workload = Some(draft_of(kind, mix, scenario));
             switched.resolve(target).is_ok()
         });
 
@@ -66,7 +69,7 @@ impl OfferedWorkloads {
 }
 
 /// A workload with the other parameters of the scenario.
-fn draft_of((kind, mix): (WorkloadKind, Mix), scenario: &Scenario) -> WorkloadDraft {
+fn draft_of(kind: WorkloadKind, mix: Mix, scenario: &Scenario) -> WorkloadDraft {
     WorkloadDraft {
         name: Some(kind),
         mix: Some(mix),
@@ -104,6 +107,7 @@ impl Run<'_> {
         let mut spared = OPENINGS.to_vec();
         spared.retain(|opening| !opening.row().calls.contains(&CallMix::Other));
         let place = (self.hunt.turn_of(self.seed, &spared)? + 1) % workloads.len();
-        (place > 0).then(|| draft_of(workloads[place], &self.hunt.scenario))
+        let (kind, mix) = workloads[place];
+        (place > 0).then(|| draft_of(kind, mix, &self.hunt.scenario))
     }
 }
