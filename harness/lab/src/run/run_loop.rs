@@ -53,8 +53,8 @@ use value_trial::ValueTrial;
 /// The run warns if the cluster does not serve after this time, since a mistake in the scenario
 /// looks like a slow start.
 const START_WARNING_DELAY: Duration = Duration::from_secs(15);
-/// If no call completes, the lab hints at a cause only if at least this many were made. A shrunk
-/// plan may have so few that even a sound cluster completes none.
+/// If no call completes in a run that gets past its warm-up, the lab hints at a cause only if at
+/// least this many were made. A shrunk plan may have so few that a sound cluster completes none.
 const CALLS_FOR_A_CLUE: u64 = 10;
 
 /// The state of one run in real time.
@@ -736,7 +736,8 @@ async fn stop_lab(lab: &dyn Lab, injections: Injections, summary: &RunSummary) -
     let clue = lab.clue();
     let mut remarks = injections.finish().await;
     remarks.extend(lab.stop().await);
-    let completed_nothing = summary.completed() == 0 && summary.invoked() >= CALLS_FOR_A_CLUE;
+    let has_tried = summary.invoked() >= CALLS_FOR_A_CLUE || !summary.reached_faults;
+    let completed_nothing = summary.completed() == 0 && summary.invoked() > 0 && has_tried;
     if completed_nothing && !summary.interrupted {
         remarks.extend(clue.map(str::to_owned));
     }

@@ -217,9 +217,11 @@ impl Report<'_> {
         };
 
         let mut remarks = Vec::new();
-        // An adjustment limits what a run proves, but takes nothing from a violation.
+        // An adjustment limits what a run proves, but takes nothing from a violation. Its advice
+        // does not help a run that has stopped because nothing completed.
         if let Some(ending) = run.ending
             && self.outcome() != RunOutcome::Violation
+            && (run.summary.reached_faults || run.summary.completed() > 0)
         {
             remarks.extend(adjustments::remarks(&ending.observations));
         }
