@@ -238,7 +238,7 @@ mod tests {
         follower.read(None, &sieve(), |_, _, line| lines.push(line.to_owned()));
         assert!(lines.is_empty(), "the caller does not wait for a flood");
 
-        log.push_str(&format!("BUG 3\n{flood}the end\n"));
+        log.extend(["BUG 3\n", flood.as_str(), "the end\n"]);
         std::fs::write(&path, &log).unwrap();
         follower.stop_following();
         std::fs::write(&path, log + "BUG 4\n").unwrap();
