@@ -137,7 +137,11 @@ fn sqlite_loses_writes_only_without_its_syncs() {
 #[cfg(slow_tests)]
 #[test]
 fn sqlite_with_a_journal_needs_the_sync_of_its_folder() {
-    assert_exits(&[("sqlite-delete-extra", 0), ("sqlite-delete-full", 1)]);
+    assert_exits(&[("sqlite-delete-extra", 0)]);
+    // Only the last commit is lost, and in real time a later write may hide that.
+    if let Some(run) = run_store("virtual", "sqlite-delete-full") {
+        run.exits_with(1);
+    }
 }
 
 #[test]
