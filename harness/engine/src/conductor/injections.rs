@@ -132,8 +132,8 @@ pub(super) struct Injections {
     pub(super) allowed_restarts: Restarts,
     /// The kinds of faults whose heal restarts the nodes that they hit.
     needs_restart: Vec<FaultKind>,
-    /// How many faults with failed writes each node has outlived since its last restart.
-    outlived_writes: BTreeMap<NodeName, u32>,
+    /// The nodes that no fault has restarted since some of their writes failed.
+    outlived_writes: BTreeSet<NodeName>,
     /// The nodes that the lab has seen sync, or write a data file.
     saving_nodes: BTreeSet<NodeName>,
     /// The kinds of faults that would now come too soon after an excuse, and how many faults were
@@ -172,7 +172,7 @@ impl Injections {
             is_held: false,
             allowed_restarts: Restarts::Any,
             needs_restart: plan.keys().findings.needs_restart.clone(),
-            outlived_writes: BTreeMap::new(),
+            outlived_writes: BTreeSet::new(),
             saving_nodes: BTreeSet::new(),
             too_soon: Vec::new(),
             spaced_out: 0,

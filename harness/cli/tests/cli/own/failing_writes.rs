@@ -212,6 +212,18 @@ fn a_server_that_outlives_a_failed_write_is_restarted_without_a_planned_kill() {
     run.says(&["JSONDecodeError", "kill-one", "torn-appends changed log"]);
 }
 
+#[test]
+fn a_server_that_acknowledges_a_failed_write_is_killed_before_that_is_overwritten() {
+    let fault = ("write-failure", "do = 'fail-writes', times = 2");
+    let Some(folder) = server("virtual", &[fault, fault]) else {
+        return;
+    };
+    change(folder.path(), "server.py", "os._exit(1)", "pass");
+    typed(folder.path(), "run").exits_with(1);
+    let journal = text_of(folder.path(), "runs/latest/injections.jsonl");
+    assert!(journal.contains("n1 was killed after"), "{journal}");
+}
+
 #[cfg(slow_tests)]
 #[test]
 fn a_crash_after_the_heal_is_not_excused_once_the_server_has_written_again() {

@@ -106,11 +106,6 @@ impl Monitor {
         self.faults.past_broken_disk.insert(node);
     }
 
-    /// Whether the node has [gone on](Self::went_on_after_disk) after its disk was last broken.
-    pub(crate) fn has_gone_on_after_disk(&self, node: &NodeName) -> bool {
-        self.faults.past_broken_disk.contains(node)
-    }
-
     /// Whether the node has ended by itself since its disk was last broken.
     pub(crate) fn has_ended_since_broken_disk(&self, node: &NodeName) -> bool {
         let Some(broken_at) = self.faults.disks_broken_at.get(node) else {

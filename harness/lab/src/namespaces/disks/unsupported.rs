@@ -109,6 +109,10 @@ impl Supervisor {
         match self.0 {}
     }
 
+    pub(crate) fn write_faults(&self) -> u64 {
+        match self.0 {}
+    }
+
     pub(crate) fn write_counts(&self) -> WriteCounts {
         match self.0 {}
     }

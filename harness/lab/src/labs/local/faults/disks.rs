@@ -20,6 +20,8 @@ use crate::namespaces::disks::{SaveCounts, Saves, SmallDisk, Supervisor, WriteCo
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a node whose disk call has failed is watched for its exit.
 const END_WATCH: Duration = Duration::from_millis(500);
+/// How long a node gets to acknowledge an update whose write has failed.
+const ANSWER_WATCH: Duration = Duration::from_millis(20);
 /// How long a heal waits for the next sync or write.
 const SAVE_WATCH: Duration = Duration::from_millis(500);
 /// A node that has outlived a fault of its disk answers within this time, or it is restarted.
@@ -107,9 +109,13 @@ impl Injection for BrokenDisk {
         match self.error {
             DiskError::Failing => Box::pin(fail(&self.group)),
             DiskError::FailingOnce => Box::pin(all(nodes, |node| fail_once(local, node))),
-            DiskError::Writes(writes) => Box::pin(all(nodes, move |node| {
-                fail_writes(local, node, Writes::Fail(writes))
-            })),
+            DiskError::Writes(writes) => {
+                let this = &*self;
+                Box::pin(all(nodes, move |node| async move {
+                    fail_writes(local, node, Writes::Fail(writes)).await?;
+                    this.kill_at_every_second_fault(node).await
+                }))
+            }
             DiskError::Full => Box::pin(fill(&self.group)),
             DiskError::ReadOnly => Box::pin(all(nodes, |node| lock(local, node))),
         }
@@ -134,6 +140,40 @@ impl BrokenDisk {
             error,
             nodes: BTreeMap::new(),
         }
+    }
+
+    /// Kills a node that goes on after a failed write, before later updates replace one that it has
+    /// acknowledged and not stored. The faults in between leave time for the bugs of a process that
+    /// goes on after an error.
+    async fn kill_at_every_second_fault(&self, node: &NodeName) -> Result<(), String> {
+        let local = &*self.group.local;
+        let supervisor = supervisor(local, node)?;
+        if !supervisor.write_faults().is_multiple_of(2) {
+            return Ok(());
+        }
+
+        // While its writes keep failing, the node can only lose more.
+        let passed = supervisor.write_counts().passed;
+        let deadline = Instant::now() + END_WATCH;
+        while local.nodes.is_running(node)
+            && supervisor.write_counts().passed == passed
+            && Instant::now() < deadline
+        {
+            sleep(POLL_INTERVAL).await;
+        }
+        sleep(ANSWER_WATCH).await;
+        if !local.nodes.is_running(node) {
+            return Ok(());
+        }
+
+        local.nodes.kill(node).await.map_err(prefix_error(node))?;
+        if let Some(affected) = self.nodes.get(node) {
+            let writes = after_writes(supervisor.write_counts());
+            affected
+                .reaction
+                .get_or_init(|| format!("{node} was killed{writes}"));
+        }
+        Ok(())
     }
 
     /// Repairs one node's disk, records how the node has reacted to the fault, and restarts it if

@@ -22,6 +22,8 @@ pub(super) struct WritePolicy {
     counts: WriteCounts,
     /// The inode of the file on which the first of those calls has failed.
     first_file: Option<u64>,
+    /// How many settings of [`Writes::Fail`] have hit a call.
+    faults: u64,
     reserved: Reservations,
     rules: DiskRules,
     /// For each of those rules, the files whose writes have failed otherwise than on ext4.
@@ -49,6 +51,11 @@ impl Supervisor {
         policy.writes = writes;
         policy.first_file = None;
         std::mem::take(&mut policy.counts)
+    }
+
+    /// How many faults of failing writes have hit a call of the node.
+    pub(crate) fn write_faults(&self) -> u64 {
+        self.shared.orders().writes.faults
     }
 
     pub(crate) fn write_counts(&self) -> WriteCounts {
@@ -90,6 +97,7 @@ impl WritePolicy {
             }
             Writes::Fail(failing) if self.is_due(failing, write.inode()) => {
                 let is_first = self.first_file.replace(write.inode()).is_none();
+                self.faults += u64::from(is_first);
                 if is_first
                     && failing.cut_short
                     && let Some(decision) = self.cut_short(&write)
