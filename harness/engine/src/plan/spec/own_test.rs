@@ -85,9 +85,19 @@ impl RunSpec {
             None => Workload::new(self.seed, &self.workload)
                 .limited(self.keys.max_txn_length)
                 .watching_ahead(self.keys.future_watches == Some(true))
-                // Maelstrom's `cas` fails on a key that does not exist, whatever it expects.
-                .expecting_values(self.lab_kind().row().nodes == NodeSource::Stdio),
+                .expecting_values(!self.can_expect_absence()),
         }
+    }
+
+    /// Whether a compare-and-set can expect that its key does not exist. Maelstrom's fails on such
+    /// a key whatever it expects, and a user's system needs `create` for it.
+    fn can_expect_absence(&self) -> bool {
+        if self.lab_kind().row().nodes == NodeSource::Stdio {
+            return false;
+        }
+        // Nothing is known of a client program that has announced nothing.
+        let offer = self.offer();
+        offer.is_none_or(|offer| offer.names.is_empty() || offer.names.contains("create"))
     }
 
     /// The names of the operations that the clients need of a system.
