@@ -67,7 +67,7 @@ pub(super) const STORE_TESTS: &[StoreTest] = &[
         ],
     },
     StoreTest {
-        command: "run store.toml --seed 1 --time 4s --nemesis write-failure --nodes 1",
+        command: "run store.toml --seed 1 --time 10s --rate 20 --nemesis write-failure --nodes 1",
         access: HTTP,
         rows: &[(Switch::Server("careless"), VIOLATION)],
     },

@@ -32,7 +32,7 @@ fn perform(call: &Value) -> Result<Value> {
         "init" => return Ok(json!(["read", "write", "cas"])),
         "read" => format!("/{key}"),
         "write" => format!("/{key}/{value}"),
-        _ => format!("/{key}/{}/{}", value[0], value[1]),
+        _ => format!("/{key}/{}/{}", call["old"], call["new"]),
     };
 
     let address = format!("{}:{}", word("host"), call["port"]);
