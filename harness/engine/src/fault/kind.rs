@@ -141,6 +141,7 @@ impl FaultKind {
     pub(crate) fn alike(self) -> &'static [FaultKind] {
         match self {
             FaultKind::PowerLossOne | FaultKind::PowerLossAll => &[FaultKind::PowerLoss],
+            FaultKind::StopGracefully => FaultKind::KillOne.alike(),
             _ => {
                 let family = FAMILIES.into_iter().find(|family| family.contains(&self));
                 family.unwrap_or_default()

@@ -250,6 +250,25 @@ fn writes_fail_before_kills_and_cuts_unless_the_scenario_rules_a_failing_disk_ou
 }
 
 #[test]
+fn the_first_seeds_stop_a_node_gracefully_unless_the_scenario_rules_that_out() {
+    let stops_a_node = |scenario: &str| {
+        let mut target = target();
+        target.labs = vec!["netns".into()];
+        target.beyond.insert(FaultKind::StopGracefully);
+        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        (0..Hunt::ROUND / 2).any(|seed| {
+            let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
+            let kinds = Vec::from_iter(RunSpec::of(&plan).fault_kinds());
+            kinds.contains(&FaultKind::StopGracefully)
+        })
+    };
+    assert!(stops_a_node(""));
+    assert!(!stops_a_node("nemesis = 'kill-one'"));
+    assert!(!stops_a_node("nemesis.weights.kill-one = 0"));
+    assert!(!stops_a_node("nemesis.weights.stop-gracefully = 0"));
+}
+
+#[test]
 fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
     let losing = |scenario: &str| {
         let mut target = target();

@@ -186,9 +186,14 @@ fn requested_kinds(
     if user_settings.kinds.is_none() && kinds.contains(&FaultKind::KillAll) {
         kinds.insert(FaultKind::PowerLoss);
     }
+    // No kill runs the code of a shutdown, and every deployment does.
+    let is_off = |kind| settings.weights.get(&kind) == Some(&0);
+    let stands_kills = kinds.contains(&FaultKind::KillOne) && !is_off(FaultKind::KillOne);
+    if user_settings.kinds.is_none() && stands_kills {
+        kinds.insert(FaultKind::StopGracefully);
+    }
     // A system that stands a full disk has to stand failing writes, unless its scenario has
     // switched a fault of the disk off.
-    let is_off = |kind| settings.weights.get(&kind) == Some(&0);
     let stands_disk_errors = kinds.contains(&FaultKind::FullDisk)
         && !is_off(FaultKind::FullDisk)
         && !is_off(FaultKind::DiskFailure);
