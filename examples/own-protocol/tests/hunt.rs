@@ -6,8 +6,9 @@ use testimony::{Options, hunt};
 
 #[test]
 fn the_chain_survives_a_hunt() {
-    // Without the seeds, it would make 256 runs.
-    hunt::<Chain<Store>>(&Options::new("chain").scenario("rate = 20").seeds(0..4)).unwrap();
+    // No other node ever becomes the head. Without the seeds, the hunt would make 256 runs.
+    let options = Options::new("chain").scenario("rate = 20\nrequire_failover = false");
+    hunt::<Chain<Store>>(&options.seeds(0..4)).unwrap();
 }
 
 #[test]

@@ -97,6 +97,7 @@ fn every_page_with_commands_is_followed() {
 fn the_primary_fails_as_its_guide_shows() {
     let folder = tempfile::tempdir().unwrap();
     let options = Options::new("primary")
+        .scenario("require_failover = false")
         .seeds(0..1)
         .no_shrink()
         .out(folder.path());
@@ -113,6 +114,7 @@ fn the_async_primary_fails_as_its_guide_shows() {
 
     let folder = tempfile::tempdir().unwrap();
     let options = Options::new("primary")
+        .scenario("require_failover = false")
         .seeds(0..1)
         .no_shrink()
         .out(folder.path());

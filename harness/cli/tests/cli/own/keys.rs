@@ -102,8 +102,9 @@ fn writing_a_default_from_the_manual_changes_no_plan() {
     ] {
         let usual = plan(start);
         for key in keys_of(start) {
-            // Naming the kinds, even as `all`, turns `swarm` off. A plan has no default patience.
-            if key == "kinds" || key == "patience" {
+            // Naming the kinds, even as `all`, turns `swarm` off, and faults with a named duration
+            // wait for no failover. A plan has no default patience.
+            if ["kinds", "duration", "patience"].contains(&key.as_str()) {
                 continue;
             }
             let Some(value) = default_of(&format!("{table}{key}")).and_then(as_toml) else {
