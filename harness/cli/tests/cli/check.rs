@@ -360,7 +360,7 @@ fn a_drain_that_leaves_acknowledged_elements_behind_is_no_pass() {
     let one = ("enqueue", "ok", r#","value":1"#);
     let two = ("enqueue", "ok", r#","value":2"#);
     let short = ("drain", "ok", r#","value":[1]"#);
-    let cases: [(&[(&str, &str, &str)], i32); 9] = [
+    let cases: [(&[_], i32); 9] = [
         (&[one, two, ("drain", "ok", r#","value":[1,2]"#)], 0),
         (&[one, two, short], 3),
         (&[one, two, short, ("dequeue", "ok", r#","value":null"#)], 1),

@@ -30,15 +30,30 @@ pub(super) struct OpenCall {
     pub(super) purpose: Purpose,
     /// How many calls were under way when it began, itself included.
     pub(super) among: u32,
-    /// Whether it has overlapped a call with which it may conflict.
-    pub(super) is_contended: bool,
+    /// The closest conflict that it may have had with a call that it overlapped.
+    pub(super) contention: Contention,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Contention {
+    None,
+    /// An update of another key, which may take a lock of the whole store.
+    OnStore,
+    OnKey,
 }
 
 impl OpenCall {
     /// Any update may take a lock that `other` needs, and so may a read of its key.
-    fn may_obstruct(&self, other: &OpenCall) -> bool {
-        let has_same_key = self.call.key == other.call.key;
-        self.purpose != Purpose::Subscription && (has_same_key || !only_reads(&self.call))
+    fn contention_for(&self, other: &OpenCall) -> Contention {
+        if self.purpose == Purpose::Subscription {
+            Contention::None
+        } else if self.call.key == other.call.key {
+            Contention::OnKey
+        } else if only_reads(&self.call) {
+            Contention::None
+        } else {
+            Contention::OnStore
+        }
     }
 }
 
@@ -175,11 +190,11 @@ impl Processes {
             invoked_at: now,
             purpose,
             among: self.open_count() + 1,
-            is_contended: false,
+            contention: Contention::None,
         };
         for other in self.open.values_mut() {
-            open.is_contended = open.is_contended || other.may_obstruct(&open);
-            other.is_contended = other.is_contended || open.may_obstruct(other);
+            open.contention = open.contention.max(other.contention_for(&open));
+            other.contention = other.contention.max(open.contention_for(other));
         }
         let before = self.open.insert(caller.process, open);
         assert!(

@@ -20,7 +20,7 @@ const REASON_MAX: usize = 320;
 
 /// The messages that runtimes and sanitizers print when a program detects a bug in itself. Python's
 /// `Traceback` is absent, because servers print one for every client that hangs up.
-const PANICS: [&str; 10] = [
+const PANICS: [&str; 15] = [
     " panicked at ",
     "http: panic serving",
     "PANIC: ",
@@ -31,6 +31,13 @@ const PANICS: [&str; 10] = [
     "TRAP: ",
     "Sanitizer: ",
     "WARNING: DATA RACE",
+    // Go's text for a panic of its runtime, which a server may catch and log in its own format.
+    "runtime error: ",
+    // A shell, a master process or a handler reports the crash of a process that is then replaced.
+    "Segmentation fault",
+    "on signal 11",
+    "by signal 11",
+    "by signal: 11",
 ];
 
 /// One of a node's two output files.
@@ -505,5 +512,16 @@ mod tests {
         ];
         assert_eq!(lines.map(is_panic), [false; 3]);
         assert!(is_panic("node: x.c:4: main: Assertion `n > 0' failed."));
+    }
+
+    #[test]
+    fn a_crash_that_the_node_outlives_is_a_panic() {
+        let lines = [
+            r#"{"msg":"recovered","error":"runtime error: index out of range [3] with length 3"}"#,
+            "start.sh: line 3: 71 Segmentation fault ./server",
+            "[alert] 1#1: worker process 7 exited on signal 11",
+        ];
+        assert_eq!(lines.map(is_panic), [true; 3]);
+        assert!(!is_panic("worker process 7 exited on signal 15"));
     }
 }

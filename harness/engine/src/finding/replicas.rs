@@ -96,8 +96,9 @@ pub(super) type States = BTreeMap<NodeName, ReplicaState>;
 pub(super) struct Replicas {
     /// How often, and since when, two nodes have differed at equal positions without agreeing.
     mismatches: BTreeMap<(NodeName, NodeName), Mismatch>,
-    /// The first two different digests that any nodes have shown.
-    digests: BTreeSet<String>,
+    /// The first two different digests that say more than their position, once any node has shown
+    /// a digest.
+    digests: Option<BTreeSet<String>>,
     /// The states that were read after the run.
     final_states: Option<FinalStates>,
     /// How long after the run the replicas were seen to be equal, if any two could be compared.
@@ -188,17 +189,21 @@ pub(super) enum Settling {
 
 impl Replicas {
     pub(super) fn note_digests(&mut self, states: &States) {
-        for digest in states.values().filter_map(|state| state.parts.get(&None)) {
-            if self.digests.len() < 2 {
-                self.digests.insert(digest.clone());
+        for state in states.values() {
+            let Some(digest) = state.parts.get(&None) else {
+                continue;
+            };
+            let digests = self.digests.get_or_insert_default();
+            if digests.len() < 2 && state.position.as_ref() != Some(digest) {
+                digests.insert(digest.clone());
             }
         }
     }
 
-    /// Whether no update has changed the digest, as when it is the text of an error. Equal digests
-    /// then say nothing about the replicas.
+    /// Whether no data has changed the digest, as when it is the text of an error, or only repeats
+    /// the position. Equal digests then say nothing about the replicas.
     pub(super) fn has_constant_digest(&self) -> bool {
-        self.digests.len() == 1
+        self.digests.as_ref().is_some_and(|seen| seen.len() < 2)
     }
 
     /// Compares the nodes that are at equal positions.

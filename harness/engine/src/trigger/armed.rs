@@ -596,6 +596,10 @@ impl ArmedTriggers {
         if !draw_if_enabled(&mut self.chance, self.triggers[index].trigger.group) {
             return None;
         }
+        // Replicas hold the same data, so their disks fill up together.
+        if strike == Strike::FailWrites {
+            return Some(Vec::from_iter(0..self.nodes.len()));
+        }
         let group = [&[node], &self.latest_sends[node].receivers[..]].concat();
         strike
             .can_hit(group.len(), self.nodes.len())

@@ -100,7 +100,7 @@ pub struct Trigger {
     #[serde(default, skip_serializing_if = "is_never")]
     pub holds: u32,
     /// The percentage of the trigger's faults that also hit the receivers of the node's latest
-    /// message.
+    /// message, or all nodes if they fail writes.
     #[serde(default, skip_serializing_if = "is_never")]
     pub group: u32,
     /// How far the cluster has to recover before this [`EventPattern::Calm`] strikes again.

@@ -6,7 +6,7 @@ use testimony_core::{Ending, Function, Value};
 
 use crate::cluster::node::NodeName;
 use crate::conductor::Conductor;
-use crate::conductor::processes::{OpenCall, Purpose};
+use crate::conductor::processes::{Contention, OpenCall, Purpose};
 use crate::conductor::recovery::load::MeasuredCall;
 use crate::conductor::signal::Phase;
 use crate::finding::is_failure;
@@ -100,7 +100,11 @@ impl Conductor {
         let known = entry(&mut self.calm_calls, name);
         let seen = self.monitor.observations();
 
-        let has_failed = is_failure(function, ending);
+        // A system that has another answer for a false condition needs a conflict to fail so.
+        let is_refusal = matches!(ending, Ending::Fail(_))
+            && known.answers_mismatches
+            && open.contention < Contention::OnKey;
+        let has_failed = is_refusal || is_failure(function, ending);
         let is_relapse = begins_to_fail(&mut known.failing_nodes, open, has_failed) && is_prompt;
         let calls = entry(&mut seen.calm_calls, name);
         count(calls, ending, has_failed, is_relapse);
@@ -108,7 +112,7 @@ impl Conductor {
         if let Ending::Ok(answer) = ending {
             known.answers_mismatches |= answer.swapped == Some(false);
         }
-        if !open.is_contended {
+        if open.contention == Contention::None {
             known.count_uncontended_call(open, ending, is_prompt);
             if known.uncontended.keeps_failing() {
                 entry(&mut seen.uncontended_calls, name).clone_from(&known.uncontended);

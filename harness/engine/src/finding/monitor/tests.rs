@@ -179,10 +179,16 @@ fn a_busy_machine_does_not_excuse_prompt_refusals_beside_a_node_that_serves() {
 
 #[test]
 fn digests_that_never_change_compare_nothing() {
-    for (first, is_compared) in [("empty", true), ("same", false)] {
+    let cases = [
+        ("empty", false, true),
+        ("same", false, false),
+        ("empty", true, false),
+    ];
+    for (first, is_position, is_compared) in cases {
         let mut monitor = usual();
         let all = |digest: &str| {
-            let state = ReplicaState::of_digest(digest.to_owned(), None);
+            let position = is_position.then(|| digest.to_owned());
+            let state = ReplicaState::of_digest(digest.to_owned(), position);
             BTreeMap::from([(n(1), state.clone()), (n(2), state)])
         };
         monitor.compare(at(1), all(first));

@@ -99,7 +99,11 @@ impl<'a> Chain<'a> {
 
     /// The triggers of a run whose episodes begin with a cut or a kill, or with one of its
     /// requests.
-    pub(super) fn with_usual_start(self) -> Vec<Trigger> {
+    pub(super) fn with_usual_start(mut self) -> Vec<Trigger> {
+        /// The other replicas repair what one node has failed to write, so this percentage of the
+        /// failing writes hits all nodes.
+        const OF_ALL_PERCENT: u32 = 30;
+
         let faults = if fails_writes(self.run) {
             // A failed write does its harm later: when its node restarts, or loses or gains the
             // leadership. So the other episodes begin with kills as well as cuts.
@@ -110,8 +114,11 @@ impl<'a> Chain<'a> {
         } else {
             self.cuts.clone()
         };
-        let strikes = evenly(&faults, &self.requests);
-        self.starting_with(strikes)
+        let mut first = self.after_calm(evenly(&faults, &self.requests));
+        if fails_writes(self.run) && first.max_down.is_none() {
+            first.group = OF_ALL_PERCENT;
+        }
+        self.following(first)
     }
 
     /// The triggers of a run whose episodes begin with one of these strikes.

@@ -188,7 +188,7 @@ pub(super) const TRIGGERS: &[KeyRow] = keys! {
         is_recorded: true,
     }
     /// the percentage of kills, pauses and cuts of a node that also hit the receivers of its latest
-    /// message
+    /// message. So many failing writes hit all nodes
     "triggers.group": Integer = "30", default "0" {}
     /// for a trigger on `send`: the percentage of faults that hit the receiver instead of the
     /// sender

@@ -183,6 +183,18 @@ fn a_strike_at_a_group_hits_the_receivers_of_the_latest_message() {
 }
 
 #[test]
+fn failing_writes_of_a_group_hit_every_node() {
+    let trigger = Trigger {
+        group: 100,
+        ..Trigger::new(EventPattern::Answer, vec![Strike::FailWrites])
+    };
+    let decisions = armed(&[trigger], 1).decide(Nanos::ZERO, 0, &NodeEvent::Answer, NOT_CALM);
+    let fault = &decisions[0].fault;
+    let hits_all = matches!(fault, Fault::FailWrites { nodes, .. } if nodes.len() == 3);
+    assert!(hits_all, "{fault:?}");
+}
+
+#[test]
 fn calm_lasts_until_an_update_has_reached_every_node() {
     let trigger = Trigger {
         awaits: Some(crate::trigger::Awaited::CatchUp),

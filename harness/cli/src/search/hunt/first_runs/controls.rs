@@ -38,7 +38,8 @@ impl Hunter {
             }
             let outcome = match setup.hunt.draft_of_control(control, FIRST_RUNS_SEED) {
                 Ok(draft) => self.run_with_progress(describe_activity(control), || {
-                    perform(setup, runner, control, draft.clone()).unwrap_or_else(not_made)
+                    perform(setup, runner, control, draft.clone())
+                        .unwrap_or_else(|failure| not_made(&failure))
                 }),
                 Err(outcome) => outcome,
             };
@@ -113,7 +114,7 @@ fn read_events(folder: &Path) -> anyhow::Result<Vec<Event>> {
 }
 
 /// A control whose run broke off has shown nothing. If the system is at fault, the seeds say so.
-fn not_made(failure: impl ToString) -> ControlOutcome {
+fn not_made(failure: &impl ToString) -> ControlOutcome {
     let text = failure.to_string();
     let first_line = text.lines().next().unwrap_or_default();
     ControlOutcome::unchecked(format!("its control broke off ({first_line})"))
