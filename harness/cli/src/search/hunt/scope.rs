@@ -11,7 +11,9 @@ use super::setup::HuntSetup;
 
 /// The keys of a plan that say which build is tested and where, and so may change with a fix. Any
 /// other key may weaken the test, also one that a later release adds.
-const NOT_OF_THE_TEST: [&str; 12] = [
+const NOT_OF_THE_TEST: [&str; 13] = [
+    // This follows from `bug`, and from keys that are compared.
+    "awaits_failover",
     "bug",
     "from_environment",
     "hunt.at_least",
