@@ -63,8 +63,9 @@ const KEYS: &str = "
 /// The keys at the top that mean the same in every lab. `hunt` is for that command.
 const EVERYWHERE: &str = "name lab seed nodes clients rate calm_rate promise warm_up time \
     updates_until call_timeout verify_timeout start_wait recovery require_recovery \
-    require_progress require_availability final_reads variables secrets injections script version \
-    nemesis hunt tempo shrunk origin left_out offered future_watches from_environment";
+    require_progress require_availability require_failover final_reads variables secrets \
+    injections script version nemesis hunt tempo shrunk origin left_out offered awaits_failover \
+    future_watches from_environment";
 
 /// A row of `KEYS`.
 struct KeyRow {

@@ -219,7 +219,8 @@ fn a_server_that_acknowledges_a_failed_write_is_killed_before_that_is_overwritte
         return;
     };
     change(folder.path(), "server.py", "os._exit(1)", "pass");
-    typed(folder.path(), "run").exits_with(1);
+    // In about one run of ten, the key is written again before it is read.
+    typed(folder.path(), "run --seeds 1..6 --jobs 1").exits_with(1);
     let journal = text_of(folder.path(), "runs/latest/injections.jsonl");
     assert!(journal.contains("n1 was killed after"), "{journal}");
 }
