@@ -52,6 +52,7 @@ pub(super) const STORE_TESTS: &[StoreTest] = &[
         rows: &[
             (Switch::Server("flaky"), BROKEN),
             (Switch::Server("unsteady"), BROKEN),
+            (Switch::Server("accepts"), BROKEN),
             (Switch::Server("panic"), VIOLATION),
             (Switch::Server("buffered"), VIOLATION),
             (Switch::Scenario("absent = 404, ", ""), BROKEN),
@@ -86,6 +87,20 @@ pub(super) const STORE_TESTS: &[StoreTest] = &[
         access: HTTP,
         rows: &[
             (Switch::Server("elsewhere"), BROKEN),
+            (
+                Switch::Scenario(
+                    "\"none\"\n\n[system]",
+                    "'elsewhere'\n[system]\nsetup.prepare = 'rm -f {node}.journal'",
+                ),
+                BROKEN,
+            ),
+            (
+                Switch::Scenario(
+                    "value_size = 0",
+                    "value_size = 0\ntriggers = [{ on.log = 'misspelt', strike = 'kill' }]",
+                ),
+                BROKEN,
+            ),
             (Switch::Command("--seeds 0..3", "--for 1s"), UNDECIDED),
             (
                 Switch::Scenario(

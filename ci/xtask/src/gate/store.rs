@@ -24,6 +24,8 @@ enum Mistake {
     Flaky,
     /// Refuses a fifth of its calls.
     Unsteady,
+    /// Drops a few calls, and answers them with a success that the scenario does not list.
+    Accepts,
     /// Never updates the key `k2` again after a restart.
     OneKey,
     /// Logs a failed assertion, and goes on.
@@ -196,6 +198,9 @@ impl Registers {
         self.calls += 1;
         if self.calls == DAMAGING_CALL {
             self.log_damage()?;
+        }
+        if self.mistake == Mistake::Accepts && self.calls.is_multiple_of(DAMAGING_CALL) {
+            return Ok((202, String::new()));
         }
         let refused_of_100 = match self.mistake {
             Mistake::Flaky => 93,

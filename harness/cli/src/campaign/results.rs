@@ -335,6 +335,25 @@ mod tests {
     }
 
     #[test]
+    fn no_failover_makes_up_for_one_that_a_shard_has_awaited_in_vain() {
+        let measuring = |part, has_waited_in_vain| Account {
+            debts: Some(Debts {
+                owed: [Debt::Failover].into(),
+                paid: [Debt::Failover].into(),
+                has_waited_in_vain,
+                ..Debts::default()
+            }),
+            ..shard(part, 1, 9)
+        };
+        let paid = hunt(&[measuring(1, false), measuring(2, false)]);
+        assert_eq!(paid.ruling(), Ruling::Pass);
+
+        let owing = hunt(&[measuring(1, false), measuring(2, true)]);
+        assert_eq!(owing.ruling(), Ruling::Owing);
+        assert!(owing.missing()[0].ends_with("give its time as `hunt.failover`"));
+    }
+
+    #[test]
     fn shards_that_their_time_has_ended_meet_the_floor_together() {
         let timed = |part, passed| Account {
             planned: None,

@@ -28,6 +28,9 @@ use crate::running::rendered_run::RenderedRun;
 use crate::running::simulation;
 use crate::shell::limits::Limits;
 
+/// A little less than the last run that measures the failover waits for one.
+const FAILOVER_MAX: Duration = Duration::from_secs(25);
+
 /// The result of one run of a campaign.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct RunResult {
@@ -235,8 +238,13 @@ impl RunResult {
             Some(FailoverRecord::Seen) if self.is_judged() => {
                 debts.paid.insert(Debt::Failover);
             }
-            Some(FailoverRecord::Missed(_)) if debts.requires_failover => {
+            Some(FailoverRecord::Missed(longest)) if debts.requires_failover => {
                 debts.owed.insert(Debt::Failover);
+                // A leader that is cut off from its peers may rightly keep its lease at a service.
+                let plan = self.plan.as_ref();
+                debts.has_waited_in_vain |= self.id.first_run.is_some()
+                    && Duration::from(longest) >= FAILOVER_MAX
+                    && plan.is_some_and(|plan| plan.service_names().is_empty());
             }
             _ => {}
         }
@@ -251,6 +259,7 @@ impl RunResult {
         let had = debts.owed.iter().filter(|debt| {
             debt.is_completed_in(&self.summary)
                 || drawn.is_some_and(|run| debt.is_in(&run.settings, &run.circumstances.faults))
+                || (drawn.is_some() && debt.has_fired_in(&self.strikes))
         });
         debts.paid.extend(had.cloned());
     }

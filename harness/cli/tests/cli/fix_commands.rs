@@ -295,7 +295,9 @@ script.calls = [
         let missing = "the finding came with a change of the leader";
         let undecided = typed(at, "confirm runs/latest --fixed").exits_with(3);
         undecided.says(&["UNDECIDED", missing]);
-        typed(at, "run").exits_with(4).complains(&[missing]);
+        typed(at, "run")
+            .exits_with(4)
+            .complains(&["No failover was tested"]);
     }
 
     #[test]

@@ -30,6 +30,9 @@ pub struct Observations {
     /// Whether every digest of a replica was the same from the first read to the last.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_constant_digest: bool,
+    /// Whether `findings.log` has patterns, and no node wrote anything to search for them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_no_output: bool,
     /// Whether the last final read that failed was answered with an error, and did not time out.
     pub is_read_refused: bool,
     /// How far the run lowered its load, if it did.

@@ -1,6 +1,6 @@
 //! The events and strikes of a run's triggers: the file `strikes.json`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -26,6 +26,10 @@ pub struct StrikeLog {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_held: bool,
+    /// The numbers, from 1, of the triggers that never fired.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unfired: BTreeSet<usize>,
 }
 
 /// How often one kind of event came while it was rare, and how often a trigger chose it.

@@ -73,6 +73,12 @@ impl LogFollower {
         }
     }
 
+    /// Whether no node has written anything.
+    pub(super) fn are_empty(&mut self) -> bool {
+        let mut files = self.files.iter_mut();
+        files.all(|log| log.file.look().is_none_or(|(_, length)| length == 0))
+    }
+
     /// Whether the node may keep lines in a buffer: it has written nothing at all, or its standard
     /// output ends inside a line, where a block does.
     pub(super) fn seems_to_buffer(&mut self, node: &NodeName) -> bool {

@@ -301,6 +301,9 @@ impl NodeWatch {
         self.logs.stop_following();
         self.read_logs(now, conductor, None);
         self.collect_sightings(now, conductor);
+        if !self.nodes_with_log_patterns.is_empty() && self.logs.are_empty() {
+            conductor.monitor().saw_no_output();
+        }
         for node in std::mem::take(&mut self.nodes_with_log_patterns) {
             self.read_logs(now, conductor, Some(&node));
             if self.may_buffer && self.logs.seems_to_buffer(&node) {

@@ -5,6 +5,7 @@ use testimony_engine::Shortcoming;
 use testimony_engine::finding::Finding;
 use testimony_engine::proof::{Blame, CalmCalls, Proof};
 
+use super::reason::StatusMeaning;
 use super::{Evidence, Gap, ProofState, Reason};
 
 /// A system may fail a few calls at any time, as in an election. This many are a symptom.
@@ -69,8 +70,8 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     Vec::new()
 }
 
-/// Leaves the run open for each redirect, and each 404 of a read, that the scenario does not list.
-/// Such a read may have found a lost write, and only the user can know what a status means.
+/// Leaves the run open for each success, each redirect and each 404 of a read that the scenario
+/// does not list. Such an answer may be wrong, and only the user can know what a status means.
 pub(super) fn unlisted_statuses(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     let (Some(seen), Some(system)) = (evidence.observations(), evidence.plan.description()) else {
         return Vec::new();
@@ -82,15 +83,20 @@ pub(super) fn unlisted_statuses(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<G
             continue;
         };
         for &status in statuses {
-            let is_absent = status == NOT_FOUND && function == Function::Read.name();
-            if (is_absent || REDIRECTS.contains(&status)) && !operation.lists(status) {
+            let meaning = match status {
+                200..300 => StatusMeaning::Success,
+                NOT_FOUND if function == Function::Read.name() => StatusMeaning::Absent,
+                _ if REDIRECTS.contains(&status) => StatusMeaning::Redirect,
+                _ => continue,
+            };
+            if !operation.lists(status) {
                 gaps.push(Gap {
                     proof: Proof::Calls,
                     state: ProofState::Open(Blame::Test),
                     reason: Reason::UnlistedStatus {
                         function: function.clone(),
                         status,
-                        is_absent,
+                        meaning,
                     },
                 });
             }

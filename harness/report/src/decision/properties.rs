@@ -14,6 +14,7 @@ use super::{Evidence, owed};
 #[doc(hidden)]
 pub enum RunProperty {
     History,
+    Concurrency,
     Uptime,
     Recovery,
     Majorities,
@@ -51,6 +52,7 @@ impl RunProperty {
     pub fn in_words(self) -> &'static str {
         match self {
             RunProperty::History => "right answers",
+            RunProperty::Concurrency => "concurrent calls",
             RunProperty::Uptime => "no crash",
             RunProperty::Recovery => "service after the faults",
             RunProperty::Majorities => "each node in a majority",
@@ -102,6 +104,19 @@ impl RunProperties {
             if required.contains(&proof) {
                 properties.note(property, true, None);
             }
+        }
+        if evidence
+            .observations()
+            .is_some_and(|seen| seen.has_no_output)
+        {
+            let logs = Checked {
+                obstacle: Some("no node wrote to stdout or stderr".to_owned()),
+                ..Checked::default()
+            };
+            properties.0.insert(RunProperty::Logs, logs);
+        }
+        if plan.clients == 1 && plan.script.is_none() && plan.workload_program().is_none() {
+            properties.note(RunProperty::Concurrency, false, Some("clients"));
         }
         // The lab does not see the processes of a running cluster.
         properties.note(RunProperty::Uptime, plan.external.is_none(), None);

@@ -46,8 +46,7 @@ pub(crate) enum Reason {
     UnlistedStatus {
         function: String,
         status: u16,
-        /// Whether the status usually means that there is no such key. Otherwise it redirects.
-        is_absent: bool,
+        meaning: StatusMeaning,
     },
     NoFailover {
         /// For how long a fault kept the leader away at most.
@@ -75,6 +74,14 @@ impl Reason {
             Reason::Shortcoming(_) | Reason::TooSlow { .. } | Reason::SkippedCheck(_)
         )
     }
+}
+
+/// What an HTTP status usually means.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StatusMeaning {
+    Success,
+    Absent,
+    Redirect,
 }
 
 impl fmt::Display for Reason {
@@ -131,8 +138,8 @@ impl fmt::Display for Reason {
             Reason::UnlistedStatus {
                 function,
                 status,
-                is_absent,
-            } => f.write_str(&describe_unlisted_status(function, *status, *is_absent)),
+                meaning,
+            } => f.write_str(&describe_unlisted_status(function, *status, *meaning)),
             Reason::NoFailover {
                 longest,
                 was_awaited,
@@ -152,11 +159,11 @@ impl fmt::Display for Reason {
     }
 }
 
-fn describe_unlisted_status(function: &str, status: u16, is_absent: bool) -> String {
-    let (key, condition) = if is_absent {
-        ("absent", "there is no such key")
-    } else {
-        ("redirect", "the node has not applied it")
+fn describe_unlisted_status(function: &str, status: u16, meaning: StatusMeaning) -> String {
+    let (key, condition) = match meaning {
+        StatusMeaning::Success => ("ok", "it took effect"),
+        StatusMeaning::Absent => ("absent", "there is no such key"),
+        StatusMeaning::Redirect => ("redirect", "the node has not applied it"),
     };
     format!(
         "A {function} was answered with {status}, which the scenario does not list. If that means \

@@ -13,6 +13,10 @@ pub(crate) struct Debts {
     pub(crate) paid: BTreeSet<Debt>,
     /// Whether a failover is owed once a run has missed one.
     pub(crate) requires_failover: bool,
+    /// Whether no node took over while the hunt measured the failover. No other run makes up for
+    /// that: a system that never suspects a silent leader may still replace a killed one.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_waited_in_vain: bool,
     /// The judged seeds that a pass needs if the time ends the runs, unless `at_least` has those.
     pub(crate) floor: u64,
     /// The table `hunt.at_least`.
@@ -26,9 +30,12 @@ impl Debts {
     pub(crate) fn add(&mut self, other: &Debts) {
         self.owed.extend(other.owed.iter().cloned());
         self.paid.extend(other.paid.iter().cloned());
+        self.has_waited_in_vain |= other.has_waited_in_vain;
     }
 
     pub(crate) fn unpaid(&self) -> impl Iterator<Item = &Debt> {
-        self.owed.difference(&self.paid)
+        self.owed.iter().filter(|debt| {
+            !self.paid.contains(debt) || (**debt == Debt::Failover && self.has_waited_in_vain)
+        })
     }
 }

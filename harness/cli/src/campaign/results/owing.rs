@@ -58,10 +58,16 @@ impl Results {
         }
         let unpaid = self.unpaid();
         if unpaid.contains(&Debt::Failover) {
-            let why = "no other node took over from a leader that a fault had taken away; if the \
-                       leader is fixed, set `require_failover = false`, and otherwise allow \
-                       faults that last longer than an election";
-            return Some(why.to_owned());
+            let advice = if self.debts().is_some_and(|debts| debts.has_waited_in_vain) {
+                "if an election takes longer than the hunt has waited, give its time as \
+                 `hunt.failover`"
+            } else {
+                "otherwise allow faults that last longer than an election"
+            };
+            return Some(format!(
+                "no other node took over from a leader that a fault had taken away; if the leader \
+                 is fixed, set `require_failover = false`, and {advice}"
+            ));
         }
 
         let debts = Vec::from_iter(unpaid.iter().map(ToString::to_string));

@@ -418,8 +418,7 @@ fn format_table(rows: &[SummaryRow]) -> String {
 fn no_failover_row(reach: &Reach) -> Option<SummaryRow> {
     let NoFailover { within, folder } = reach.facts.no_failover.as_ref()?;
     let mut text = format!(
-        "no node took over from a deposed leader within {within}, so the hunt assumed {}; if a \
-         node must take over, set `require_progress`",
+        "no node took over from a deposed leader within {within}, so the hunt assumed {}",
         reach.facts.failover
     );
     text.extend(

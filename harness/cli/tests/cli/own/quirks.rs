@@ -59,6 +59,20 @@ fn a_leader_that_steps_down_is_not_suspected_and_the_pass_lists_its_checks() {
 }
 
 #[test]
+fn one_client_and_a_silent_log_are_named_as_limits_of_a_pass() {
+    let keys = "nodes = 1\nnemesis = 'none'\ntime = '2s'\nfindings.log = ['BUG']";
+    let Some(folder) = server("none", "virtual", keys) else {
+        return;
+    };
+    typed(folder.path(), "run --clients 1")
+        .exits_with(0)
+        .says(&[
+            "concurrent calls (`clients`)",
+            "no forbidden line in a log (no node wrote to stdout or stderr)",
+        ]);
+}
+
+#[test]
 fn a_late_answer_and_the_next_one_are_no_repeated_claim_to_lead() {
     let keys = "nodes = 2\nnemesis = 'none'\nwarm_up = '100ms'\ntime = '2s'";
     let Some(folder) = server("steps-down-late", "virtual", keys) else {

@@ -246,6 +246,7 @@ impl Injections {
             rare,
             backlog: self.strikes.backlog,
             has_held: self.hold.has_been_on,
+            unfired: triggers.unfired().map(|(number, _)| number).collect(),
         })
     }
 

@@ -223,6 +223,12 @@ impl Monitor {
         refused.entry(name.to_owned()).or_insert(now);
     }
 
+    /// Records that no node wrote anything in which to search for the scenario's patterns.
+    #[doc(hidden)]
+    pub fn saw_no_output(&mut self) {
+        self.end.observations.has_no_output = true;
+    }
+
     /// Records that the run cannot make a check. It then does not owe that check's proof.
     #[doc(hidden)]
     pub fn cannot_check(&mut self, unchecked: Unchecked) {

@@ -14,6 +14,7 @@ use crate::hunt::openings::Opening;
 use crate::hunt::recipe::{ROUND, RunRecipe};
 use crate::plan::{HuntKeys, RunSpec, Scenario, Values};
 use crate::recording::summary::RunSummary;
+use crate::trigger::StrikeLog;
 
 /// The name under which a run's settings have the size of its cluster.
 const NODES: &str = "nodes";
@@ -37,20 +38,24 @@ pub enum Debt {
     },
     /// A function of an operation that the user's system offers.
     Operation(String),
+    /// A trigger of the scenario, with its number from 1 and its event in words.
+    Trigger {
+        number: usize,
+        on: String,
+    },
 }
 
 impl Debt {
     /// Whether a run with these [settings](Hunt::settings_in) and these faults has it.
-    /// No setting or fault pays for an operation.
+    /// No setting or fault pays for an operation or a trigger.
     pub fn is_in(&self, settings: &BTreeMap<String, String>, faults: &BTreeSet<String>) -> bool {
         match self {
             Debt::SomeFault => !faults.is_empty(),
-            Debt::Failover => false,
             Debt::Fault(kind) => faults.contains(kind.name()),
             Debt::Value { name, entry } => settings
                 .get(name)
                 .is_some_and(|value| Values::entry_has(entry, value)),
-            Debt::Operation(_) => false,
+            Debt::Failover | Debt::Operation(_) | Debt::Trigger { .. } => false,
         }
     }
 
@@ -61,6 +66,12 @@ impl Debt {
         };
         let counts = summary.operations.get(function);
         counts.is_some_and(|counts| counts.completed > 0)
+    }
+
+    /// Whether this is a trigger, and it has fired in a drawn run with this log. The hunt adds its
+    /// own triggers after the scenario's, so these keep their numbers.
+    pub fn has_fired_in(&self, log: &StrikeLog) -> bool {
+        matches!(self, Debt::Trigger { number, .. } if !log.unfired.contains(number))
     }
 
     /// Whether this is an operation that the plan's workload calls.
@@ -78,6 +89,7 @@ impl fmt::Display for Debt {
             Debt::Fault(kind) => write!(f, "`{kind}`"),
             Debt::Value { name, entry } => write!(f, "`{name} = {entry}`"),
             Debt::Operation(function) => write!(f, "a completed `{function}`"),
+            Debt::Trigger { number, on } => write!(f, "the event of trigger {number} ({on})"),
         }
     }
 }
@@ -145,6 +157,10 @@ impl Hunt {
             }));
         }
         debts.extend(self.offered.functions().into_iter().map(Debt::Operation));
+        for (number, trigger) in (1..).zip(&self.scenario.keys.triggers) {
+            let on = trigger.on.to_string();
+            debts.insert(Debt::Trigger { number, on });
+        }
         debts
     }
 

@@ -161,9 +161,12 @@ impl Nodes {
         Ok(self.node(name)?.data())
     }
 
-    /// Lets the node's next start write its files and run its preparations, as the first did.
+    /// Lets the node's next start write its files and run its preparations, as the first did, if
+    /// its data folder needs that. Otherwise they could only remove data that it keeps elsewhere.
     pub(crate) fn prepare_again(&self, name: &NodeName) {
-        if let Some(node) = self.nodes.get(name) {
+        if let Some(node) = self.nodes.get(name)
+            && node.has_prepared_data.load(Ordering::Acquire)
+        {
             node.prepared.store(false, Ordering::Release);
         }
     }

@@ -71,7 +71,7 @@ pub(super) fn properties(run: &RunFacts<'_>) -> Markup {
     let mut rows = Vec::new();
     for (property, checked) in &run.decision_with(Standing::Holds).properties.0 {
         let amount = match property {
-            RunProperty::History | RunProperty::Invariants => {
+            RunProperty::History | RunProperty::Concurrency | RunProperty::Invariants => {
                 counted(run.summary.completed(), "operation")
             }
             RunProperty::Progress | RunProperty::Members => {

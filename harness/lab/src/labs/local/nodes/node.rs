@@ -29,6 +29,8 @@ pub(super) struct LocalNode {
     programs: Mutex<Vec<Program>>,
     place: NodeEnvironment,
     pub(super) prepared: AtomicBool,
+    /// Whether the node's files and preparations have put anything into its data folder.
+    pub(super) has_prepared_data: AtomicBool,
     /// Whether a fault has ever damaged the node's data.
     pub(super) damaged: AtomicBool,
     children: Mutex<Vec<Arc<Child>>>,
@@ -57,6 +59,7 @@ impl LocalNode {
             spec,
             place,
             prepared: AtomicBool::new(false),
+            has_prepared_data: AtomicBool::new(false),
             damaged: AtomicBool::new(false),
             children: Mutex::new(Vec::new()),
             orphans: Mutex::default(),
@@ -115,6 +118,8 @@ impl LocalNode {
         if !self.prepared.load(Ordering::Acquire) {
             self.prepare(spawner).await?;
             self.prepared.store(true, Ordering::Release);
+            let is_empty = fs::read_dir(&self.place.data).is_ok_and(|mut all| all.next().is_none());
+            self.has_prepared_data.store(!is_empty, Ordering::Release);
         }
         self.destroy();
         let programs = self.programs().clone();
