@@ -176,6 +176,14 @@ impl Monitor {
             finding = self.controlled(finding);
         }
 
+        // A panic explains why a node is stuck, whichever wait for it has run out.
+        if finding.symptom() == Some(Symptom::Outage)
+            && finding.is_violation()
+            && let Some(crash) = self.reportable_panic_among(&finding.nodes)
+        {
+            finding = crash;
+        }
+
         // A symptom that was excused once must not hide the same symptom later.
         let is_warning = finding.severity == Severity::Warning;
         let is_known = self.found.iter().any(|known| {
@@ -582,7 +590,10 @@ impl Monitor {
     /// Whether further faults would only hide the cause of a violation.
     pub(crate) fn has_seen_enough(&self) -> bool {
         let ends_faults = |finding: &Finding| {
-            let is_outage = matches!(finding.symptom(), Some(Symptom::Outage | Symptom::Frozen));
+            let is_outage = matches!(
+                finding.symptom(),
+                Some(Symptom::Outage | Symptom::Frozen | Symptom::SilenceAfterPanic)
+            );
             (finding.kind.is_own() || is_outage) && finding.severity != Severity::Warning
         };
         // An exit that the scenario expects may begin with a panic, so wait for it.

@@ -194,7 +194,8 @@ mod slow {
     #[test]
     fn a_server_that_never_answers_again_has_stalled() {
         let hang = "if self.calls > 20: threading.Event().wait()";
-        let keys = "recovery = '1s'\nfindings.patience = '1s'\nlab = 'virtual'";
+        // The patience outlasts the run, so that the stall is found at its end.
+        let keys = "recovery = '1s'\nfindings.patience = '3s'\nlab = 'virtual'";
         let Some(folder) = server(hang, keys).and_then(for_the_box) else {
             return;
         };

@@ -489,7 +489,7 @@ impl Monitor {
     }
 
     /// Returns the finding for a panic of one of `nodes`, unless the scenario ignores crashes.
-    fn reportable_panic_among(&self, nodes: &[NodeName]) -> Option<Finding> {
+    pub(super) fn reportable_panic_among(&self, nodes: &[NodeName]) -> Option<Finding> {
         if !self.rules.crash {
             return None;
         }
