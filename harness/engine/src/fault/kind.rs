@@ -39,8 +39,7 @@ impl FaultKind {
     /// Whether a fault that has missed so often, and never taken effect, is not worth further
     /// tries. A write failure often misses on a server that does write: its node may have no update
     /// to store just then, or may be one of those that keep no data.
-    #[doc(hidden)]
-    pub fn is_futile_after(self, misses: u64) -> bool {
+    pub(crate) fn is_futile_after(self, misses: u64) -> bool {
         let enough = match self.needs() {
             Capability::Writes => 10,
             _ => 1,

@@ -259,14 +259,6 @@ impl Hunt {
         self.repertoire.kinds(self.largest_size())
     }
 
-    /// Whether the scenario lists its faults, instead of taking those of the target.
-    #[doc(hidden)]
-    pub fn has_named_faults(&self) -> bool {
-        let draft = &self.scenario.draft;
-        let nemesis = draft.nemesis.as_ref();
-        draft.injections.is_some() || nemesis.is_some_and(|nemesis| nemesis.kinds.is_some())
-    }
-
     /// The kinds of faults that the hunt would also draw, if the machine could inject them.
     #[doc(hidden)]
     pub fn left_out(&self) -> &BTreeSet<FaultKind> {

@@ -107,7 +107,8 @@ impl Reach {
         } else if self.lab.row().has_interleavings && self.activity.real_time_runs == 0 {
             Some(
                 "the virtual lab does not interleave the code between two system calls in a hunt \
-                 without breakpoints, and no run was in real time; hunt for a minute or more",
+                 without breakpoints, and no run was in real time; give it a `--for` of a minute \
+                 or more",
             )
         } else if self.lab.row().has_interleavings {
             Some(

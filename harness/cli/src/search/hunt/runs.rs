@@ -36,9 +36,9 @@ const LONGER_REPEATS: usize = 2;
 const LONGER_TIME_MAX: Duration = Duration::from_secs(300);
 /// A hunt stops taking nodes away if so many runs have tried that in vain, and none with success.
 const FUTILE_TAKE_AWAYS: u32 = 3;
-/// A hunt gives up no fault that the scenario names before so many misses. PostgreSQL, for one, may
-/// sync only at a checkpoint, so most failures of its disk meet no sync.
-const MISSES_OF_A_NAMED_FAULT: u64 = 10;
+/// A hunt gives up no fault before so many misses. PostgreSQL may sync only at a checkpoint, and a
+/// log of short records seldom needs a new page of a full disk.
+const MISSES_MAX: u64 = 10;
 /// The first runs get half of the time of a hunt, and at least this.
 pub(super) const FIRST_RUNS_MIN: Duration = Duration::from_secs(30);
 
@@ -58,7 +58,6 @@ pub(super) struct HuntRuns<'a, 'b> {
     stopped_at: OnceLock<Duration>,
     /// How often each kind of fault has missed. `None` once it has taken effect.
     misses: Mutex<BTreeMap<FaultKind, Option<u64>>>,
-    has_named_faults: bool,
     /// The kinds of faults that the controls have left out.
     pub(super) left_out: OnceLock<BTreeSet<FaultKind>>,
     /// The system calls that the system needs, and that the lab has to refuse for power losses.
@@ -90,7 +89,6 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             time_limit: sweep.stop.duration.map(|limit| limit.saturating_add(GRACE)),
             stopped_at: OnceLock::new(),
             misses: Mutex::default(),
-            has_named_faults: setup.hunt.has_named_faults(),
             left_out: OnceLock::new(),
             refused_calls: OnceLock::new(),
             futile_take_aways: Mutex::new(Some(0)),
@@ -160,7 +158,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     pub(super) fn given_up(&self) -> BTreeSet<FaultKind> {
         let mut dropped = BTreeSet::new();
         for (kind, misses) in self.misses().iter() {
-            if misses.is_some_and(|misses| self.is_futile(*kind, misses)) {
+            if misses.is_some_and(|misses| is_futile(*kind, misses)) {
                 dropped.insert(*kind);
             }
         }
@@ -168,14 +166,6 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             dropped.extend(FaultKind::of_power());
         }
         dropped
-    }
-
-    /// Whether a kind of fault that has missed so often, and never taken effect, is given up.
-    fn is_futile(&self, kind: FaultKind, misses: u64) -> bool {
-        if self.has_named_faults && misses < MISSES_OF_A_NAMED_FAULT {
-            return false;
-        }
-        kind.is_futile_after(misses)
     }
 
     /// Makes the run of a seed, in the hunt's lab or in real time.
@@ -431,9 +421,9 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             let Some(misses) = all_misses.entry(*kind).or_insert(Some(0)) else {
                 continue;
             };
-            let was_futile = self.is_futile(*kind, *misses);
+            let was_futile = is_futile(*kind, *misses);
             *misses += counts.failed;
-            if !was_futile && self.is_futile(*kind, *misses) {
+            if !was_futile && is_futile(*kind, *misses) {
                 console::tell(&format!(
                     "{kind} took no effect on this server, so the hunt drops it"
                 ));
@@ -454,6 +444,11 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     fn misses(&self) -> MutexGuard<'_, BTreeMap<FaultKind, Option<u64>>> {
         self.misses.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Whether a kind of fault that has missed so often, and never taken effect, is given up.
+fn is_futile(kind: FaultKind, misses: u64) -> bool {
+    kind.depends_on_the_server() && misses >= MISSES_MAX
 }
 
 /// Marks a run that the end of the hunt has cut short. It is not counted, unless it had a symptom

@@ -272,7 +272,7 @@ fn a_fault_that_has_missed_once_is_tried_again() {
 
 #[cfg(slow_tests)]
 #[test]
-fn a_hunt_gives_up_a_named_fault_only_after_ten_misses() {
+fn a_hunt_gives_up_a_fault_only_after_ten_misses() {
     // The server never syncs, so every try misses.
     let Some(folder) = server("virtual", &[("disk-failure", "do = 'fail-disk'")]) else {
         return;
