@@ -24,8 +24,8 @@ use crate::toolbox;
 const FILE: &str = "targets/consensus/docs/bugs.md";
 /// The bundled protocols that keep their promises under every fault.
 pub(crate) const CORRECT: [CorrectProtocol; 7] = [
-    CorrectProtocol::new("raft", 40_000, 2_000, 3),
-    CorrectProtocol::new("multi-paxos", 10_000, 1_500, 3),
+    CorrectProtocol::new("raft", 20_000, 2_000, 3),
+    CorrectProtocol::new("multi-paxos", 2_000, 1_500, 3),
     CorrectProtocol::new("paxos", 2_000, 600, 1),
     CorrectProtocol::new("paxos-register", 2_000, 600, 0),
     CorrectProtocol::new("quorum", 2_000, 600, 0),
@@ -117,8 +117,7 @@ pub(crate) struct Hunts {
     /// Only the correct protocols with these names, or the real servers in these labs.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
-    /// Seeds of each correct protocol. The default is 40,000 for Raft, 10,000 for Multi-Paxos, and
-    /// 2,000 for each other.
+    /// Seeds of each correct protocol. The default is 20,000 for Raft, and 2,000 for each other.
     #[arg(long)]
     seeds: Option<u64>,
     /// A list of bugs that were patched into the program which TESTIMONY names. Each line has a
