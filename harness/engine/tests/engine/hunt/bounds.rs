@@ -158,6 +158,15 @@ fn carried_out(outcome: &Outcome) -> Vec<Occurrence> {
             });
         }
     }
+
+    // The restarts that follow failed writes at the end of a run are a part of those faults.
+    let of_writes = [FaultKind::WriteFailure, FaultKind::FullDisk];
+    let has_failed_writes = occurrences.iter().any(|one| of_writes.contains(&one.kind));
+    let is_restart =
+        |one: &Occurrence| one.kind == FaultKind::KillOne && one.length == Some(Duration::ZERO);
+    while has_failed_writes && occurrences.last().is_some_and(is_restart) {
+        occurrences.pop();
+    }
     occurrences
 }
 
