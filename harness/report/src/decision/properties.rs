@@ -87,6 +87,7 @@ impl RunProperties {
     pub(super) fn of(evidence: &Evidence<'_>) -> Self {
         let plan = evidence.plan;
         let rules = &plan.keys().findings;
+        let seen = evidence.observations();
         let is_simulated = plan.lab_kind().is_simulated();
         let required = owed::required_proofs(evidence);
         let mut properties = RunProperties::default();
@@ -105,15 +106,9 @@ impl RunProperties {
                 properties.note(property, true, None);
             }
         }
-        if evidence
-            .observations()
-            .is_some_and(|seen| seen.has_no_output)
-        {
-            let logs = Checked {
-                obstacle: Some("no node wrote to stdout or stderr".to_owned()),
-                ..Checked::default()
-            };
-            properties.0.insert(RunProperty::Logs, logs);
+        if seen.is_some_and(|seen| seen.has_no_output) {
+            properties.note(RunProperty::Logs, false, None);
+            properties.note_obstacle(RunProperty::Logs, "no node wrote to stdout or stderr");
         }
         if plan.clients == 1 && plan.script.is_none() && plan.workload_program().is_none() {
             properties.note(RunProperty::Concurrency, false, Some("clients"));
@@ -138,13 +133,13 @@ impl RunProperties {
                 properties.note(RunProperty::Progress, is_checked, Some("require_progress"));
             }
             if plan.can_take_away() {
-                let checked = majorities(evidence.observations());
+                let checked = majorities(seen);
                 properties.0.insert(RunProperty::Majorities, checked);
             }
         }
 
         let is_described = plan.description().is_some();
-        let has_terms = evidence.observations().is_none_or(|seen| !seen.lacks_terms);
+        let has_terms = seen.is_none_or(|seen| !seen.lacks_terms);
         let key = if rules.two_leaders {
             is_described.then_some("system.leader.term")
         } else {
@@ -159,12 +154,8 @@ impl RunProperties {
         };
         let is_checked = required.contains(&Proof::Replicas);
         properties.note(RunProperty::Replicas, is_checked, key);
-        if evidence
-            .observations()
-            .is_some_and(|seen| seen.has_constant_digest)
-        {
-            let replicas = properties.0.entry(RunProperty::Replicas).or_default();
-            replicas.obstacle = Some("no update has changed the digest".to_owned());
+        if seen.is_some_and(|seen| seen.has_constant_digest) {
+            properties.note_obstacle(RunProperty::Replicas, "no update has changed the digest");
         }
         properties
     }
@@ -177,6 +168,11 @@ impl RunProperties {
             checked.key = key.map(str::to_owned);
         }
         self.0.insert(property, checked);
+    }
+
+    fn note_obstacle(&mut self, property: RunProperty, obstacle: &str) {
+        let checked = self.0.entry(property).or_default();
+        checked.obstacle = Some(obstacle.to_owned());
     }
 
     pub fn is_empty(&self) -> bool {
