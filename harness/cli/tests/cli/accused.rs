@@ -24,6 +24,11 @@ fn a_commit_of_multi_paxos_is_not_judged_by_the_voters_of_an_outdated_leader() {
 }
 
 #[test]
+fn a_leader_may_refuse_calls_while_it_is_asked_to_hand_over() {
+    run(include_str!("accused/slow-handover.toml")).exits_with(0);
+}
+
+#[test]
 fn a_cluster_with_a_backlog_gets_less_load_until_it_has_recovered() {
     run(include_str!("accused/backlog-after-the-heal.toml"))
         .exits_with(0)

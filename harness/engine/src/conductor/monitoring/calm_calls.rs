@@ -53,9 +53,11 @@ impl Conductor {
             entry(statuses, open.call.f.name()).insert(status);
         }
 
-        // A call that overlapped a fault says nothing about the healthy system.
+        // A call that overlapped a fault says nothing about the healthy system. That includes an
+        // operator's request until it is answered: a leader refuses calls while it hands over.
         let last_fault_at = self.monitor.last_fault_at().unwrap_or_default();
-        if self.monitor.is_under_fault() || open.invoked_at < last_fault_at {
+        let is_requested = self.injections.in_effect().next().is_some();
+        if self.monitor.is_under_fault() || is_requested || open.invoked_at < last_fault_at {
             return;
         }
 
