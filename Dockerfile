@@ -4,7 +4,7 @@ ARG BINARY=compiled
 # The image in which it runs: Debian 12, or another with apt-get and as new a C library.
 ARG BASE=docker.io/library/debian:bookworm-slim
 # The image in which it is compiled.
-ARG RUST=docker.io/library/rust:1.95-bookworm
+ARG RUST=docker.io/library/rust:1.100-bookworm
 
 # Docker's classic builder also builds the stage that is not used, so each asks whether it is.
 FROM ${RUST} AS compiled

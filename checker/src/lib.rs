@@ -98,6 +98,10 @@ mod sorting;
 mod spec;
 pub mod transactions;
 
+// Only the benchmark calls this crate, but Cargo has no optional dev-dependencies.
+#[cfg(feature = "porcupine")]
+use porcupine_rs as _;
+
 pub use entry::columns::decide_compact;
 #[doc(hidden)]
 pub use entry::trace;

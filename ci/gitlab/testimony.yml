@@ -13,7 +13,7 @@
 # The job fails with Testimony's own exit code: 1 violation, 2 a variable is missing or wrong,
 # 3 undecided, 4 nothing was tested.
 .testimony:
-  image: rust:1.95
+  image: rust:1.100
   variables:
     # The address of the repository that holds Testimony.
     TESTIMONY_REPOSITORY: ""
@@ -113,7 +113,7 @@
             # rust-toolchain.toml would make rustup fetch the newest compiler. That is right only
             # for another image than ours, whose compiler may be too old.
             case ${RUST_VERSION:-} in
-              1.95.*) export RUSTUP_TOOLCHAIN="${RUSTUP_TOOLCHAIN:-$RUST_VERSION}" ;;
+              1.100.*) export RUSTUP_TOOLCHAIN="${RUSTUP_TOOLCHAIN:-$RUST_VERSION}" ;;
             esac
             # With all features, like a release.
             cargo install --locked --all-features --root ../.testimony-bin --path harness/cli

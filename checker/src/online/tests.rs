@@ -200,7 +200,7 @@ fn zones_say_what_the_search_says_at_every_event_and_the_batch_check_of_every_pr
         }
         let found = zones.keys.found().is_some();
         assert_eq!(!found, is_legal(&schedule, &history), "seed {seed}");
-        assert_eq!(zones.keys.lost(), [], "seed {seed}: {schedule:?}");
+        assert_eq!(zones.keys.lost(), [0_u32; 0], "seed {seed}: {schedule:?}");
         illegal += u64::from(found);
         by_zones += u64::from(kept);
         handed_over += u64::from(!kept && !found);

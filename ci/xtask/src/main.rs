@@ -155,7 +155,10 @@ enum Task {
 }
 
 fn main() -> ExitCode {
-    run(&Arguments::parse().task).unwrap_or_else(|error| toolbox::complain(&error))
+    run(&Arguments::parse().task).unwrap_or_else(|error| {
+        toolbox::complain(&error);
+        ExitCode::FAILURE
+    })
 }
 
 /// Runs a subcommand of `cargo xtask`. Most exit with success unless they return an error; those

@@ -3,7 +3,7 @@
 use std::ffi::{OsStr, OsString};
 use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 use std::thread;
 
 use anyhow::{Context, Result, ensure};
@@ -117,9 +117,8 @@ pub(crate) fn say(line: &str) {
 }
 
 /// Say why a chore failed.
-pub(crate) fn complain(error: &anyhow::Error) -> ExitCode {
+pub(crate) fn complain(error: &anyhow::Error) {
     say(&format!("{error:#}"));
-    ExitCode::FAILURE
 }
 
 #[cfg(test)]

@@ -139,7 +139,7 @@ impl Watchdog {
         let mut cpu_usage = TimeSliceUsage::default();
         let began = Instant::now();
 
-        for round in 0_u64.. {
+        for round in 0..=u64::MAX {
             // Wait briefly for Ctrl-C, which also paces the loop.
             if self.wait_for_ctrl_c() {
                 exit_deadline = Some(deadline_after_ctrl_c(exit_deadline, grace));

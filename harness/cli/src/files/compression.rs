@@ -12,6 +12,9 @@ use std::path::Path;
 use flate2::read::MultiGzDecoder;
 #[cfg(not(feature = "cli"))]
 use rust_zstd::RustDecoder as ZstdDecoder;
+// Only the library decodes with this crate, but Cargo cannot drop a dependency for a feature.
+#[cfg(feature = "cli")]
+use ruzstd as _;
 
 #[cfg(feature = "cli")]
 type ZstdDecoder<R> = zstd::Decoder<'static, io::BufReader<R>>;

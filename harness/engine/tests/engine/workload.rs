@@ -183,7 +183,7 @@ fn after_a_look_back_a_key_is_read_before_it_is_updated() {
             let call = workload.next(ProcessId(number), now);
             let key = call.key.clone().unwrap();
             if call.f == Function::Read {
-                read.insert(key.clone());
+                read.insert(key);
             } else if written(&call).is_some() {
                 assert!(
                     read.contains(&key) || !updated.contains(&key),

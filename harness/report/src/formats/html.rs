@@ -10,7 +10,7 @@ mod overview;
 mod page;
 mod run;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_checker::promises::one_pass::Spread;
 use testimony_engine::finding::listed;
 
@@ -109,7 +109,7 @@ fn explain_outcome(report: &Report<'_>) -> Vec<String> {
     sentences
 }
 
-fn sections_of_file(report: &Report<'_>, explorer: &Markup) -> Markup {
+fn sections_of_file(report: &Report<'_>, explorer: &Html) -> Html {
     html! {
         (proof(report))
         (explorer)
@@ -129,7 +129,7 @@ fn sections_of_file(report: &Report<'_>, explorer: &Markup) -> Markup {
 }
 
 /// The counterexample and the findings.
-fn proof(report: &Report<'_>) -> Markup {
+fn proof(report: &Report<'_>) -> Html {
     html! {
         @if let Some((found, scene)) = report.counterexample().zip(report.scene()) {
             @if let Some((assessment, _)) = report.levels() {
@@ -150,7 +150,7 @@ fn proof(report: &Report<'_>) -> Markup {
 }
 
 /// How bad a violation is, and the guarantees that still hold.
-fn guarantees(report: &Report<'_>) -> Markup {
+fn guarantees(report: &Report<'_>) -> Html {
     let rows = report.promise_rows();
     html! {
         @if let Some((assessment, judgement)) = report.levels() {
@@ -171,7 +171,7 @@ fn guarantees(report: &Report<'_>) -> Markup {
 
 /// A plot of how long each element of a set took to become visible to all reads, with the faults
 /// shaded.
-fn spread(report: &Report<'_>, spread: &Spread) -> Markup {
+fn spread(report: &Report<'_>, spread: &Spread) -> Html {
     let end = spread
         .points
         .iter()
@@ -201,7 +201,7 @@ fn count_tile(count: usize, noun: &str) -> (String, String) {
 
 /// The run's findings about its nodes, each with its evidence. Of one that the banner states, only
 /// the evidence is left, and the section is left out if nothing is.
-fn findings(report: &Report<'_>) -> Markup {
+fn findings(report: &Report<'_>) -> Html {
     let banner = explain_outcome(report).join(" ");
     let mut parts = Vec::new();
     for finding in report.findings() {
@@ -228,7 +228,7 @@ fn findings(report: &Report<'_>) -> Markup {
 }
 
 /// Notes on the check: its size, its duration, and the reader's warnings.
-fn notes(report: &Report<'_>) -> Markup {
+fn notes(report: &Report<'_>) -> Html {
     html! {
         @if let Some(judgement) = report.judgement {
             p.note { "The checker judged " (judged(judgement, report.model)) "." }

@@ -1,6 +1,6 @@
 //! Transactions as bars in time with their steps, and beside them the arrows of their cycle.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_checker::Why;
 use testimony_checker::transactions::Dependency;
 
@@ -55,7 +55,7 @@ pub(crate) fn dependencies(
     scene: &Scene,
     cycle: &[Dependency],
     has_real_time: bool,
-) -> Option<Markup> {
+) -> Option<Html> {
     let transactions = &scene.operations;
     if !(1..=ROWS_MAX).contains(&transactions.len()) {
         return None;
@@ -93,7 +93,7 @@ fn sorted_calls_and_returns(transactions: &[Shown]) -> Vec<(u32, Option<u64>)> {
     events
 }
 
-fn draw_time_axis(scene: &Scene, places: &Places, bottom: f64) -> Markup {
+fn draw_time_axis(scene: &Scene, places: &Places, bottom: f64) -> Html {
     let mut free = 0.0;
     let ticks = places.instants.iter().map(|&(position, time)| {
         let x = places.x(position);
@@ -118,7 +118,7 @@ fn draw_time_axis(scene: &Scene, places: &Places, bottom: f64) -> Markup {
     }
 }
 
-fn draw_bar(shown: &Shown, places: &Places) -> Markup {
+fn draw_bar(shown: &Shown, places: &Places) -> Html {
     let y = row_y(shown.number - 1);
     let from = places.x(shown.called);
     let to = match shown.returned {
@@ -148,7 +148,7 @@ fn draw_bar(shown: &Shown, places: &Places) -> Markup {
 }
 
 /// Draws each dependency as an arrow between the badges of two transactions.
-fn draw_cycle(cycle: &[Dependency], badges_x: f64) -> Markup {
+fn draw_cycle(cycle: &[Dependency], badges_x: f64) -> Html {
     html! {
         @for (index, dependency) in cycle.iter().enumerate() {
             @let arrow = CurvedArrow::new(dependency, badges_x);
@@ -195,7 +195,7 @@ impl CurvedArrow {
     }
 
     /// Draws a curve from the rim of one badge to the base of the arrow's head, and then the head.
-    fn draw(&self) -> Markup {
+    fn draw(&self) -> Html {
         let rim_x = self.x_at(BADGE_RADIUS);
         let base_x = self.x_at(BADGE_RADIUS + ARROW_HEAD_LENGTH);
         let bend_x = self.x_at(self.bend);
@@ -212,7 +212,7 @@ impl CurvedArrow {
     }
 
     /// Draws two lines of text beside the arrow's start, such as "did not see" and "T2, key x".
-    fn draw_label(&self, dependency: &Dependency) -> Markup {
+    fn draw_label(&self, dependency: &Dependency) -> Html {
         let verb = dependency_verb(dependency);
         let x = self.x_at(56.0);
         let y = self.start_y + self.sign * (ROW / 2.0 - ARROW_INSET) - 8.0;

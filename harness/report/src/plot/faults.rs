@@ -1,6 +1,6 @@
 //! The faults of a run as named bars over time, above the plots that they shade.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::plot::canvas::frame::Frame;
 use crate::plot::canvas::label::{Extent, Px, width};
@@ -21,7 +21,7 @@ struct Placed<'a> {
 }
 
 /// Draws the faults over time; `None` if there were none.
-pub(crate) fn faults(frame: &Frame) -> Option<Markup> {
+pub(crate) fn faults(frame: &Frame) -> Option<Html> {
     if frame.bands.is_empty() {
         return None;
     }

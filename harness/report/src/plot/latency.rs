@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::findings::figures::samples::{Ending, Sample};
 use crate::plot::canvas::axis::{Log, bin};
@@ -26,7 +26,7 @@ const GRID_LINES: usize = 26;
 const STRENGTHS: [u32; 2] = [3, 12];
 
 /// Draws the latencies over time; `None` if there are no operations.
-pub(crate) fn latency(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
+pub(crate) fn latency(frame: &Frame, samples: &[Sample]) -> Option<Html> {
     let rows = by_function(samples);
     if rows.is_empty() {
         return None;
@@ -68,7 +68,7 @@ fn range(samples: &[Sample]) -> (f64, f64) {
     })
 }
 
-fn function(frame: &Frame, name: &str, samples: &[&Sample], scale: &Log) -> Markup {
+fn function(frame: &Frame, name: &str, samples: &[&Sample], scale: &Log) -> Html {
     let ticks = scale.ticks();
     let step = ticks.len().div_ceil(5).max(1);
     let top = ticks.last().map_or(0.0, |&high| scale.place(high));

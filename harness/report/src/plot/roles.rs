@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_engine::{NodeName, NodeStatus, Role, StatusSample};
 
 use crate::plot::canvas::frame::{Frame, LEFT};
@@ -35,7 +35,7 @@ struct Stretch {
 }
 
 /// Draws the roles over time; `None` if no node ever reported its status.
-pub(crate) fn roles(frame: &Frame, samples: &[StatusSample]) -> Option<Markup> {
+pub(crate) fn roles(frame: &Frame, samples: &[StatusSample]) -> Option<Html> {
     let lanes = stretches(frame.end, samples);
     if lanes.is_empty() {
         return None;
@@ -131,7 +131,7 @@ fn extend(lane: &mut Vec<Stretch>, stretch: Stretch) {
     }
 }
 
-fn drawn(frame: &Frame, node: &NodeName, stretch: &Stretch, middle: f64) -> Markup {
+fn drawn(frame: &Frame, node: &NodeName, stretch: &Stretch, middle: f64) -> Html {
     let from = frame.x(stretch.from);
     let to = frame.x(stretch.to).min(frame.sheet.right());
     let long = (to - from).max(1.5);

@@ -7,7 +7,7 @@
 mod axis;
 mod extract;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::findings::report::Report;
 use crate::plot::canvas::label::{Px, Taken, width};
@@ -24,7 +24,7 @@ const BAR: f64 = 11.0;
 const CROSS: f64 = 3.5;
 
 /// The drawing and what it leaves out, in a sentence; nothing if the run has no story.
-pub(crate) fn space_time(report: &Report<'_>) -> Option<(Markup, String)> {
+pub(crate) fn space_time(report: &Report<'_>) -> Option<(Html, String)> {
     let extract = Extract::select(report, report.run.as_ref()?)?;
     let top = extract.faults.len() as f64 * STRIP + 8.0;
     let bottom = top + extract.lanes.len() as f64 * ROW;
@@ -54,7 +54,7 @@ struct Picture<'a> {
 }
 
 impl Picture<'_> {
-    fn content(&self) -> Markup {
+    fn content(&self) -> Html {
         let extract = self.extract;
         html! {
             defs {
@@ -78,7 +78,7 @@ impl Picture<'_> {
         self.top + (lane as f64 + 0.5) * ROW
     }
 
-    fn lane(&self, lane: usize, name: &str) -> Markup {
+    fn lane(&self, lane: usize, name: &str) -> Html {
         let y = self.y(lane);
         html! {
             line class="lane" x1=(Px(LEFT)) x2=(Px(self.sheet.width())) y1=(Px(y)) y2=(Px(y)) {}
@@ -86,7 +86,7 @@ impl Picture<'_> {
         }
     }
 
-    fn faults(&self) -> Markup {
+    fn faults(&self) -> Html {
         html! {
             @for (row, band) in self.extract.faults.iter().enumerate() {
                 @let from = self.axis.x(band.from);
@@ -101,7 +101,7 @@ impl Picture<'_> {
     }
 
     /// A stretch of a lane in which its node leads, stands still, or is down.
-    fn stretch(&self, stretch: &Bar) -> Markup {
+    fn stretch(&self, stretch: &Bar) -> Html {
         let from = self.axis.x(stretch.from);
         let to = self.axis.x(stretch.to);
         let y = self.y(stretch.lane);
@@ -113,7 +113,7 @@ impl Picture<'_> {
         }
     }
 
-    fn arrow(&self, arrow: &Arrow) -> Markup {
+    fn arrow(&self, arrow: &Arrow) -> Html {
         let from = self.axis.x(arrow.sent);
         let to = self.axis.x(arrow.at);
         let low = self.y(arrow.from);
@@ -141,7 +141,7 @@ impl Picture<'_> {
         }
     }
 
-    fn sign(&self, sign: &Sign) -> Markup {
+    fn sign(&self, sign: &Sign) -> Html {
         let x = self.axis.x(sign.at);
         let y = self.y(sign.lane);
         html! {
@@ -154,7 +154,7 @@ impl Picture<'_> {
         }
     }
 
-    fn bar(&self, bar: &Bar) -> Markup {
+    fn bar(&self, bar: &Bar) -> Html {
         let from = self.axis.x(bar.from);
         let to = self.axis.x(bar.to);
         let y = self.y(bar.lane);
@@ -169,7 +169,7 @@ impl Picture<'_> {
 
     /// The labels, drawn on top. Of overlapping labels the later one is kept, which is nearer to
     /// the contradiction. Every element also has a tooltip.
-    fn labels(&self) -> Markup {
+    fn labels(&self) -> Html {
         let mut above = Taken::default();
         let mut below = Taken::default();
         let beside = |taken: &mut Taken, lane: usize, at: u64, lower: f64, label: &str| {
@@ -197,7 +197,7 @@ impl Picture<'_> {
     }
 
     /// Times at the bottom, as many as fit.
-    fn ticks(&self) -> Markup {
+    fn ticks(&self) -> Html {
         let instants = phrase::Instants::telling_apart([]);
         let room = width("000.000", 11.0) + 14.0;
         let mut last = f64::NEG_INFINITY;
@@ -220,7 +220,7 @@ impl Picture<'_> {
     }
 }
 
-fn cross(x: f64, y: f64) -> Markup {
+fn cross(x: f64, y: f64) -> Html {
     let left = Px(x - CROSS);
     let right = Px(x + CROSS);
     let top = Px(y - CROSS);

@@ -1,6 +1,6 @@
 //! How long the elements of a set took to be everywhere, over time: a point for each element.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_checker::promises::one_pass::Spread;
 
 use crate::plot::canvas::axis::Linear;
@@ -11,7 +11,7 @@ const TOP: f64 = 10.0;
 const BOTTOM: f64 = 170.0;
 
 /// Draws how long each element took to spread; `None` if no read missed an element.
-pub(crate) fn spread(frame: &Frame, spread: &Spread) -> Option<Markup> {
+pub(crate) fn spread(frame: &Frame, spread: &Spread) -> Option<Html> {
     let longest = spread.points.iter().map(|&(_, latency)| latency).max()?;
     if longest == 0 {
         return None;

@@ -1,6 +1,6 @@
 //! How far behind stale answers were: a bar for each range of lags, which grow by 1, 2, 5, 10.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_checker::examination::{Bucket, Unit};
 
 use crate::plot::canvas::axis::Linear;
@@ -19,7 +19,7 @@ const HEADROOM: f64 = 1.05;
 const BAR_MAX: f64 = 160.0;
 
 /// Draws an SVG histogram of how far behind the stale answers were; `None` if there were none.
-pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<Markup> {
+pub(crate) fn staleness(sheet: Sheet, buckets: &[Bucket], unit: Unit) -> Option<Html> {
     let highest_count = buckets.iter().map(|bucket| bucket.reads).max()?;
     let y_scale = Linear::new(0.0, highest_count as f64 * HEADROOM, BOTTOM, TOP);
     let bar_width = ((sheet.right() - LEFT) / buckets.len() as f64).min(BAR_MAX);
@@ -56,7 +56,7 @@ fn bars_per_label(bar_width: f64) -> usize {
 }
 
 /// Draws labelled horizontal grid lines, but only at whole numbers, since they count answers.
-fn draw_y_axis(scale: &Linear, right: f64) -> Markup {
+fn draw_y_axis(scale: &Linear, right: f64) -> Html {
     let counts = scale.ticks(4);
     html! {
         @for &count in counts.iter().filter(|count| count.fract() == 0.0) {
@@ -68,7 +68,7 @@ fn draw_y_axis(scale: &Linear, right: f64) -> Markup {
 }
 
 /// Draws one bar of the histogram, with a pixel of space on each side.
-fn draw_bar(x: f64, top: f64, width: f64, tooltip: &str) -> Markup {
+fn draw_bar(x: f64, top: f64, width: f64, tooltip: &str) -> Html {
     html! {
         rect class="stale" x=(Px(x + 1.0)) y=(Px(top)) width=(Px(width - 2.0))
             height=(Px(BOTTOM - top)) {
@@ -78,7 +78,7 @@ fn draw_bar(x: f64, top: f64, width: f64, tooltip: &str) -> Markup {
 }
 
 /// Writes a lag below the x axis.
-fn draw_x_label(x: f64, lag: u64, unit: Unit) -> Markup {
+fn draw_x_label(x: f64, lag: u64, unit: Unit) -> Html {
     html! {
         text class="tick" x=(Px(x)) y=(Px(BOTTOM + 16.0)) text-anchor="middle" {
             (bound(lag, unit))

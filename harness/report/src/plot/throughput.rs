@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::findings::figures::samples::{Ending, Sample};
 use crate::plot::canvas::axis::{Linear, bin};
@@ -22,7 +22,7 @@ const BIN_MIN: u64 = 100_000_000;
 
 /// Draws an SVG chart of operations per second, with a line for each outcome that occurs
 /// (completed, failed or unknown). Returns `None` if there are no operations.
-pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
+pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Html> {
     if samples.is_empty() {
         return None;
     }
@@ -47,7 +47,7 @@ pub(crate) fn throughput(frame: &Frame, samples: &[Sample]) -> Option<Markup> {
 }
 
 /// Draws horizontal grid lines, each labelled with its rate.
-fn draw_y_axis(scale: &Linear, right: f64) -> Markup {
+fn draw_y_axis(scale: &Linear, right: f64) -> Html {
     html! {
         @for rate in scale.ticks(4) {
             @let y = scale.place(rate);

@@ -3,7 +3,7 @@
 //! The order from left to right is exact; lengths are elastic (see [`elastic`]), so
 //! that labels fit into their bars and operations far apart still stand on one sheet.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::plot::canvas::elastic::{self, Bounds, Room};
 use crate::plot::canvas::label::{Extent, Px, width};
@@ -282,7 +282,7 @@ fn assign_rows(scene: &Scene, axis: &Axis) -> Vec<Row> {
 
 /// Draws a counterexample as an SVG timeline: the faults at the top, a row of bars for the
 /// operations of each process, and the time axis. Returns `None` if it has no operations.
-pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Markup> {
+pub(crate) fn timeline(sheet: Sheet, scene: &Scene) -> Option<Html> {
     if scene.operations.is_empty() {
         return None;
     }
@@ -317,7 +317,7 @@ fn without_faults_if_untimed(scene: &Scene) -> Scene {
 }
 
 /// Draws the rows downwards from `top`, each as a line with the bars of its operations on it.
-fn draw_rows(scene: &Scene, axis: &Axis, rows: &[Row], top: f64) -> Markup {
+fn draw_rows(scene: &Scene, axis: &Axis, rows: &[Row], top: f64) -> Html {
     let right = axis.sheet.width();
     html! {
         @for (row_index, row) in rows.iter().enumerate() {
@@ -332,7 +332,7 @@ fn draw_rows(scene: &Scene, axis: &Axis, rows: &[Row], top: f64) -> Markup {
 }
 
 /// The gradient with which an operation of unknown end fades out.
-fn define_gradients(sheet: Sheet) -> Markup {
+fn define_gradients(sheet: Sheet) -> Html {
     let stop = |class: &str, unmarked: &str| {
         html! {
             linearGradient id={ (class) "-" (sheet.name()) } x1="0" x2="1" y1="0" y2="0" {
@@ -344,7 +344,7 @@ fn define_gradients(sheet: Sheet) -> Markup {
     html! { defs { (stop("fade", "--unknown-soft")) (stop("fade-marked", "--accuse-soft")) } }
 }
 
-fn draw_fault_shades(scene: &Scene, axis: &Axis, bottom: f64) -> Markup {
+fn draw_fault_shades(scene: &Scene, axis: &Axis, bottom: f64) -> Html {
     html! {
         @for (number, band) in scene.faults.iter().enumerate() {
             @let Extent { from, to } = fault_extent(axis, number);
@@ -388,7 +388,7 @@ fn fault_label_extent(axis: &Axis, number: usize, band: &FaultSpan) -> Extent {
 }
 
 /// The names of the faults above the rows, and how many lanes they take.
-fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Markup, usize) {
+fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Html, usize) {
     let named = |number: usize, band: &FaultSpan| {
         let Extent { from, to } = fault_extent(axis, number);
         let label = fault_label_extent(axis, number, band);
@@ -419,7 +419,7 @@ fn draw_fault_names(scene: &Scene, axis: &Axis) -> (Markup, usize) {
 
 /// Draws the scene's operation `index` as a bar centred on the height `middle`, with a tooltip, a
 /// round badge with its number, and its label.
-fn draw_bar(scene: &Scene, axis: &Axis, index: usize, middle: f64) -> Markup {
+fn draw_bar(scene: &Scene, axis: &Axis, index: usize, middle: f64) -> Html {
     let operation = &scene.operations[index];
     let Extent { from, to } = axis.bar_extent(scene, index);
     let top = middle - BAR_HEIGHT / 2.0;
@@ -444,7 +444,7 @@ fn draw_bar(scene: &Scene, axis: &Axis, index: usize, middle: f64) -> Markup {
 }
 
 /// Draws a number in a circle, at the `left` end of a bar.
-fn draw_badge(number: usize, left: f64, middle: f64) -> Markup {
+fn draw_badge(number: usize, left: f64, middle: f64) -> Html {
     let x = Px(left + BADGE_WIDTH / 2.0);
     html! {
         circle class="badge" cx=(x) cy=(Px(middle)) r="8.5" {}
@@ -453,7 +453,7 @@ fn draw_badge(number: usize, left: f64, middle: f64) -> Markup {
 }
 
 /// Draws the label of operation `index` inside its bar, or above the bar if it does not fit.
-fn draw_bar_label(scene: &Scene, axis: &Axis, index: usize, left: f64, middle: f64) -> Markup {
+fn draw_bar_label(scene: &Scene, axis: &Axis, index: usize, left: f64, middle: f64) -> Html {
     let label = scene.operations[index].label(VALUE_MAX);
     let top = middle - BAR_HEIGHT / 2.0;
     html! {
@@ -466,7 +466,7 @@ fn draw_bar_label(scene: &Scene, axis: &Axis, index: usize, left: f64, middle: f
 }
 
 /// A bar without a right edge: the operation may never have ended.
-fn open_bar(sheet: Sheet, shown: &Shown, from: f64, to: f64, top: f64) -> Markup {
+fn open_bar(sheet: Sheet, shown: &Shown, from: f64, to: f64, top: f64) -> Html {
     let solid = from + (to - from) * 0.4;
     let fade = if shown.marked { "fade-marked" } else { "fade" };
     let fill = format!("url(#{fade}-{})", sheet.name());
@@ -520,7 +520,7 @@ fn tooltip(scene: &Scene, shown: &Shown) -> String {
 
 /// The axis: a hairline at each event, its time where there is room, and the gaps that were
 /// shortened.
-fn draw_time_axis(scene: &Scene, axis: &Axis, bottom: f64, right: f64) -> Markup {
+fn draw_time_axis(scene: &Scene, axis: &Axis, bottom: f64, right: f64) -> Html {
     let timed = scene.is_timed();
     let instants = scene.instants();
     html! {

@@ -224,7 +224,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
 
     /// Parses the second `\uXXXX` of the surrogate pair that begins at `start`.
     fn second_code_unit(&mut self, start: usize) -> Parsed<u32> {
-        for expected in [b'\\', b'u'] {
+        for expected in *br"\u" {
             match self.peek() {
                 None => return Err(self.unexpected("an escape", "an escape")),
                 Some(byte) if byte == expected => self.at += 1,

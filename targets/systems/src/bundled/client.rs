@@ -99,7 +99,7 @@ impl MapClient {
         if !is_read_only && self.has_sessions {
             let (session, sequence) = match self.next_in_session(node, limits).await {
                 Ok(number) => number,
-                Err(reply) => return reply,
+                Err(reply) => return *reply,
             };
             body.insert("session".to_owned(), session.into());
             body.insert("sequence".to_owned(), sequence.into());
@@ -121,7 +121,7 @@ impl MapClient {
         &mut self,
         node: &NodeName,
         limits: TimeLimits,
-    ) -> Result<(u64, u64), Reply> {
+    ) -> Result<(u64, u64), Box<Reply>> {
         if self.session.is_none() {
             self.session = Some(self.open_session(node, limits).await?);
         }
@@ -137,7 +137,7 @@ impl MapClient {
         &self,
         node: &NodeName,
         limits: TimeLimits,
-    ) -> Result<ClientSession, Reply> {
+    ) -> Result<ClientSession, Box<Reply>> {
         // Allow retries, because an unused session does no harm.
         let request = NodeRequest {
             path: SESSION_PATH,
@@ -146,7 +146,8 @@ impl MapClient {
         };
         let response = self.exchange.ask(node, request, limits).await;
 
-        let no_session = |reason: &str| failed(&response.node, &format!("no session: {reason}"));
+        let no_session =
+            |reason: &str| Box::new(failed(&response.node, &format!("no session: {reason}")));
         let body = response
             .result
             .map_err(|unanswered| no_session(&unanswered.error))?;

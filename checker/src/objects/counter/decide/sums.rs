@@ -111,13 +111,13 @@ impl SumSweep<'_> {
 
         // The effort also stays raised behind the failure, since a wrong repair soon fails again.
         let end = self.efforts.len().min(failed + duration * peak + 1);
-        for leg in first..end {
+        for (leg, effort) in self.efforts[..end].iter_mut().enumerate().skip(first) {
             let decline = if leg > failed {
                 (leg - failed - 1) / duration
             } else {
                 ((failed - leg) / duration / 2 + 1).ilog2() as usize
             };
-            self.efforts[leg] = self.efforts[leg].max(SumEffort(peak.saturating_sub(decline)));
+            *effort = SumEffort(peak.saturating_sub(decline)).max(*effort);
         }
         Ok(first)
     }

@@ -234,7 +234,7 @@ impl Fenwick {
         let mut at = place + 1;
         while at < self.0.len() {
             self.0[at] += 1;
-            at += at & at.wrapping_neg();
+            at += at.isolate_lowest_one();
         }
     }
 

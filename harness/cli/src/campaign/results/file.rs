@@ -266,10 +266,5 @@ fn as_utf8(bytes: &[u8]) -> std::borrow::Cow<'_, [u8]> {
     let Some(wide) = bytes.strip_prefix(b"\xff\xfe") else {
         return bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).into();
     };
-    let units = wide
-        .chunks_exact(2)
-        .map(|unit| u16::from_le_bytes([unit[0], unit[1]]));
-    String::from_utf16_lossy(&Vec::from_iter(units))
-        .into_bytes()
-        .into()
+    String::from_utf16le_lossy(wide).into_bytes().into()
 }

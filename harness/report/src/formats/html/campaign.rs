@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use testimony_engine::scenario::secrets::percent_encoded;
 
 use super::page::{self, Banner, command, section, tiles};
@@ -37,8 +37,8 @@ impl CampaignPage {
         let known = causes(|cause| cause.known_as.is_some());
         let troubles = causes(|cause| cause.outcome != RunOutcome::Violation);
         let content = html! {
-            (PreEscaped(MARK))
-            style { (PreEscaped(include_str!("campaign.css"))) }
+            (Html::from_already_escaped_const(MARK))
+            style { (Html::from_already_escaped_const(include_str!("campaign.css"))) }
             @if !findings.is_empty() { (section("Findings", &filterable_cards(&findings))) }
             (tiles(&self.tiles()))
             @if !remarks.is_empty() { ul { @for remark in &remarks { li { (remark) } } } }
@@ -86,7 +86,7 @@ impl CampaignPage {
         tiles
     }
 
-    fn shard_table(&self) -> Markup {
+    fn shard_table(&self) -> Html {
         html! {
             details open[self.shards.len() <= SHARDS_UNFOLDED] {
                 summary { (counted(self.shards.len() as u64, "shard")) }
@@ -112,13 +112,13 @@ impl CampaignPage {
 }
 
 /// Renders a card for each finding, below radio buttons that filter the cards by kind.
-fn filterable_cards(findings: &[&CauseEntry]) -> Markup {
+fn filterable_cards(findings: &[&CauseEntry]) -> Html {
     let mut kinds: Vec<&str> = findings.iter().map(|entry| entry.kind.as_str()).collect();
     kinds.sort_unstable();
     kinds.dedup();
 
     html! {
-        style { (PreEscaped(filter_css(kinds.len()))) }
+        style { (Html::from_already_escaped(filter_css(kinds.len()))) }
         div.filter {
             @if kinds.len() > 1 { (filter_buttons(&kinds)) }
             @for index in display_order(findings) {
@@ -146,7 +146,7 @@ fn filter_css(kind_count: usize) -> String {
 }
 
 /// Renders a radio button for all kinds, and one for each kind.
-fn filter_buttons(kinds: &[&str]) -> Markup {
+fn filter_buttons(kinds: &[&str]) -> Html {
     html! {
         input #kinds type="radio" name="kind" checked;
         label for="kinds" { "all kinds" }
@@ -170,14 +170,14 @@ fn display_order(findings: &[&CauseEntry]) -> Vec<usize> {
     order
 }
 
-fn cause_section(title: &str, causes: &[&CauseEntry]) -> Markup {
+fn cause_section(title: &str, causes: &[&CauseEntry]) -> Html {
     let cards = html! { @for cause in causes { (cause_card(cause)) } };
     html! { @if !causes.is_empty() { (section(title, &cards)) } }
 }
 
 /// Renders the card for a group of runs that went wrong in the same way: what happened and how
 /// often, the smallest such run with the command that repeats it, and a list of the others.
-fn cause_card(cause: &CauseEntry) -> Markup {
+fn cause_card(cause: &CauseEntry) -> Html {
     html! {
         article.cause.red[cause.is_red()] {
             h3 {
@@ -194,7 +194,7 @@ fn cause_card(cause: &CauseEntry) -> Markup {
 }
 
 /// Renders the labelled facts of a card as a description list.
-fn cause_facts(cause: &CauseEntry) -> Markup {
+fn cause_facts(cause: &CauseEntry) -> Html {
     html! {
         dl {
             dt { "kind" } dd.kind { (cause.name()) }
@@ -216,7 +216,7 @@ fn cause_facts(cause: &CauseEntry) -> Markup {
 }
 
 /// Links to the smallest run of a card, and describes it without repeating the card's heading.
-fn smallest_run(cause: &CauseEntry) -> Markup {
+fn smallest_run(cause: &CauseEntry) -> Html {
     let description = &cause.smallest.what;
     let after_heading = description
         .strip_prefix(cause.heading())
@@ -234,7 +234,7 @@ fn smallest_run(cause: &CauseEntry) -> Markup {
 }
 
 /// Renders a folded list of a card's runs besides the smallest. It may hold only some of them.
-fn other_runs(cause: &CauseEntry) -> Markup {
+fn other_runs(cause: &CauseEntry) -> Html {
     let listed = cause.others.len() as u64;
     let total = cause.count.saturating_sub(1);
     html! {
@@ -245,7 +245,7 @@ fn other_runs(cause: &CauseEntry) -> Markup {
     }
 }
 
-fn suggestion(entry: &KnownEntry, runs: u64) -> Markup {
+fn suggestion(entry: &KnownEntry, runs: u64) -> Html {
     html! {
         details {
             summary {
@@ -262,11 +262,11 @@ fn suggestion(entry: &KnownEntry, runs: u64) -> Markup {
     }
 }
 
-fn table_section(content: &PageTable) -> Markup {
+fn table_section(content: &PageTable) -> Html {
     html! { @if !content.rows.is_empty() { (section(&content.title, &table(content))) } }
 }
 
-fn table(content: &PageTable) -> Markup {
+fn table(content: &PageTable) -> Html {
     html! {
         div.scroll { table.texts.counts[content.has_counts] {
             @if !content.heads.is_empty() {
@@ -282,11 +282,11 @@ fn table(content: &PageTable) -> Markup {
     }
 }
 
-fn run_line(run: &RunEntry) -> Markup {
+fn run_line(run: &RunEntry) -> Html {
     html! { (run_links(run)) @if !run.what.is_empty() { ": " (run.what) } }
 }
 
-fn run_links(run: &RunEntry) -> Markup {
+fn run_links(run: &RunEntry) -> Html {
     let seed = run.name.clone();
     let seed = seed.unwrap_or_else(|| format!("seed {}", run.seed));
     html! {

@@ -1,6 +1,6 @@
 //! How bad an illegal history is and what still holds, on a page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_checker::Standing;
 use testimony_checker::examination::Examination;
 
@@ -16,7 +16,7 @@ use crate::words::phrase;
 const TITLE: &str = "How bad it is, and what still holds";
 
 /// The section on staleness and weaker promises; empty if no examination was requested.
-pub(crate) fn consistency(examination: Option<&Result<Examination, String>>) -> Markup {
+pub(crate) fn consistency(examination: Option<&Result<Examination, String>>) -> Html {
     match examination {
         None => html! {},
         Some(Err(why)) => section(TITLE, &html! { p { (prose(&not_examined(why))) } }),
@@ -24,7 +24,7 @@ pub(crate) fn consistency(examination: Option<&Result<Examination, String>>) -> 
     }
 }
 
-fn examined(examination: &Examination) -> Markup {
+fn examined(examination: &Examination) -> Html {
     section(
         TITLE,
         &html! {
@@ -45,7 +45,7 @@ fn examined(examination: &Examination) -> Markup {
     )
 }
 
-fn table(examination: &Examination) -> Markup {
+fn table(examination: &Examination) -> Html {
     let rows = promises(&examination.guarantees);
     html! {
         div.scroll tabindex="0" role="group" aria-label="What still holds" {

@@ -1,6 +1,6 @@
 //! A counterexample on a page: what contradicts what, in words, as a drawing, as a table, as lines.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::formats::html::page::{legend, prose};
 use crate::plot::canvas::sheet::Sheet;
@@ -16,7 +16,7 @@ const ROWS_OPEN: usize = 24;
 const VALUE_MAX: usize = 120;
 
 /// Everything about a counterexample. `raw` are the lines of `counterexample.jsonl`.
-pub(crate) fn contradiction(scene: &Scene, surroundings: Option<&Scene>, raw: &str) -> Markup {
+pub(crate) fn contradiction(scene: &Scene, surroundings: Option<&Scene>, raw: &str) -> Html {
     html! {
         @for sentence in &scene.sentences { p { (prose(sentence)) } }
         (drawing(scene))
@@ -35,7 +35,7 @@ pub(crate) fn contradiction(scene: &Scene, surroundings: Option<&Scene>, raw: &s
     }
 }
 
-pub(super) fn faults(scene: &Scene) -> Markup {
+pub(super) fn faults(scene: &Scene) -> Html {
     html! {
         @if !scene.faults.is_empty() {
             p { "Faults around it:" }
@@ -45,7 +45,7 @@ pub(super) fn faults(scene: &Scene) -> Markup {
 }
 
 /// Renders a counterexample as a timeline with a legend, or nothing if it cannot be drawn.
-fn drawing(scene: &Scene) -> Markup {
+fn drawing(scene: &Scene) -> Html {
     let Some(plot) = Sheet::both(|sheet| timeline(sheet, scene)) else {
         return html! {};
     };
@@ -64,7 +64,7 @@ fn drawing(scene: &Scene) -> Markup {
 }
 
 /// Renders the legend of a timeline, with a CSS class and a label for each style that it uses.
-fn timeline_legend(scene: &Scene) -> Markup {
+fn timeline_legend(scene: &Scene) -> Html {
     // Skip the marked operations, which have the contradiction's colour whatever their outcome.
     let operations = &scene.operations;
     let unmarked = operations.iter().filter(|shown| !shown.marked);
@@ -86,7 +86,7 @@ fn timeline_legend(scene: &Scene) -> Markup {
     legend(&entries)
 }
 
-pub(super) fn table(scene: &Scene) -> Markup {
+pub(super) fn table(scene: &Scene) -> Html {
     let unit = if scene.is_timed() {
         "seconds"
     } else {
@@ -109,7 +109,7 @@ pub(super) fn table(scene: &Scene) -> Markup {
     }
 }
 
-fn row(scene: &Scene, shown: &Shown, noted: bool) -> Markup {
+fn row(scene: &Scene, shown: &Shown, noted: bool) -> Html {
     let (from, to) = scene.span(shown);
     html! {
         tr.marked[shown.marked] {
@@ -124,7 +124,7 @@ fn row(scene: &Scene, shown: &Shown, noted: bool) -> Markup {
     }
 }
 
-fn cycle(scene: &Scene) -> Markup {
+fn cycle(scene: &Scene) -> Html {
     html! {
         @if !scene.cycle.is_empty() && !scene.repeats_headline {
             h3 { "Why no order works" }
@@ -139,7 +139,7 @@ fn cycle(scene: &Scene) -> Markup {
 }
 
 /// The raw lines, to read and to save.
-pub(super) fn lines(raw: &str) -> Markup {
+pub(super) fn lines(raw: &str) -> Html {
     let lines = raw.lines().count();
     if raw.is_empty() || raw.len() > RAW_MAX {
         return html! {};

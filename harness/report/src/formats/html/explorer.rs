@@ -2,7 +2,7 @@
 
 mod data;
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 
 use crate::exploration::{Exploration, OPERATIONS_MAX};
 use crate::findings::report::Report;
@@ -51,7 +51,7 @@ const KEYS: [(&str, &str); 9] = [
 ];
 
 /// The section "The history", or nothing if there are no operations.
-pub(super) fn section(report: &Report<'_>, exploration: &Exploration) -> Markup {
+pub(super) fn section(report: &Report<'_>, exploration: &Exploration) -> Html {
     if exploration.operations.is_empty() {
         return html! {};
     }
@@ -64,12 +64,12 @@ pub(super) fn section(report: &Report<'_>, exploration: &Exploration) -> Markup 
                  page and open it in a browser."
             }
             @if let Some(note) = window_note(report, exploration) { p.note { (prose(&note)) } }
-            style { (PreEscaped(include_str!("explorer/explorer.css"))) }
+            style { (Html::from_already_escaped_const(include_str!("explorer/explorer.css"))) }
             div #explorer hidden { (controls()) (chart()) (panels()) (help()) }
             script #explorer-data type="application/json" {
-                (PreEscaped(data::to_json(report, exploration)))
+                (Html::from_already_escaped(data::to_json(report, exploration)))
             }
-            script type="module" { (PreEscaped(SCRIPT)) }
+            script type="module" { (Html::from_already_escaped_const(SCRIPT)) }
         }
     }
 }
@@ -106,7 +106,7 @@ fn window_note(report: &Report<'_>, exploration: &Exploration) -> Option<String>
     ))
 }
 
-fn controls() -> Markup {
+fn controls() -> Html {
     html! {
         p #explorer-summary {}
         div.controls {
@@ -131,7 +131,7 @@ fn controls() -> Markup {
     }
 }
 
-fn chart() -> Markup {
+fn chart() -> Html {
     html! {
         canvas #overview aria-hidden="true" {}
         div #chart tabindex="0" role="application"
@@ -153,7 +153,7 @@ fn chart() -> Markup {
     }
 }
 
-fn panels() -> Markup {
+fn panels() -> Html {
     html! {
         div.panels {
             div.panel #details aria-live="polite" {}
@@ -167,7 +167,7 @@ fn panels() -> Markup {
     }
 }
 
-fn help() -> Markup {
+fn help() -> Html {
     html! {
         details {
             summary { "Keyboard and mouse" }

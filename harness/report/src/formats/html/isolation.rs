@@ -1,6 +1,6 @@
 //! Isolation levels on a page: each contradiction with its drawing, and a table of all levels.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_checker::transactions::{Assessment, Contradiction, Standing};
 use testimony_checker::{Judgement, Verdict};
 use testimony_core::{Level, Precedence, Recording};
@@ -28,7 +28,7 @@ pub(super) fn decisive(
     assessment: &Assessment,
     recording: &Recording,
     bands: &[FaultSpan],
-) -> Markup {
+) -> Html {
     html! {
         @if let Some(found) = assessment.contradictions.first() {
             (contradiction_section(found, "", recording, bands))
@@ -42,7 +42,7 @@ pub(super) fn isolation(
     judgement: &Judgement,
     recording: &Recording,
     bands: &[FaultSpan],
-) -> Markup {
+) -> Html {
     let is_illegal = matches!(judgement.verdict, Verdict::Illegal(_));
     let others = assessment.contradictions.iter().skip(is_illegal.into());
     html! {
@@ -63,7 +63,7 @@ fn contradiction_section(
     preface: &str,
     recording: &Recording,
     bands: &[FaultSpan],
-) -> Markup {
+) -> Html {
     let levels = names(&found.levels).join(" and ");
     let title = phrase::sentence(&format!("{preface}{} violates {levels}", found.name));
     // The banner has the headline of the contradiction that decides the verdict.
@@ -75,7 +75,7 @@ fn contradiction_section(
     section(&title, &content)
 }
 
-fn contradiction(found: &Contradiction, recording: &Recording, bands: &[FaultSpan]) -> Markup {
+fn contradiction(found: &Contradiction, recording: &Recording, bands: &[FaultSpan]) -> Html {
     let scene = Scene::from_transactions(&found.evidence, recording, bands);
     let has_real_time = recording.header.has_real_time();
     let draw = |sheet| dependencies(sheet, &scene, &found.dependencies, has_real_time);
@@ -103,7 +103,7 @@ fn contradiction(found: &Contradiction, recording: &Recording, bands: &[FaultSpa
 
 /// Renders a table that shows which isolation levels hold. It has a row for each rule, such as
 /// snapshot isolation, and a column for each ordering requirement, such as real time.
-fn levels(assessment: &Assessment) -> Markup {
+fn levels(assessment: &Assessment) -> Html {
     let mut columns = ORDER_COLUMNS.to_vec();
     columns.retain(|(order, _)| has_level_with_order(assessment, *order));
     let rows = assessment
@@ -133,14 +133,14 @@ fn has_level_with_order(assessment: &Assessment, order: Precedence) -> bool {
 }
 
 /// Renders the cell for the level in `row` that requires `order`. It is empty if there is none.
-fn table_cell(assessment: &Assessment, row: &[(Level, Standing)], order: Precedence) -> Markup {
+fn table_cell(assessment: &Assessment, row: &[(Level, Standing)], order: Precedence) -> Html {
     match row.iter().find(|(level, _)| level.precedence() == order) {
         Some(&(level, standing)) => html! { td { (level_cell(assessment, level, standing)) } },
         None => html! { td {} },
     }
 }
 
-fn level_cell(assessment: &Assessment, level: Level, standing: Standing) -> Markup {
+fn level_cell(assessment: &Assessment, level: Level, standing: Standing) -> Html {
     html! {
         span.bad[standing == Standing::VIOLATED] { (in_a_word(standing)) }
         @if assessment.asked == Some(level) { b { " (asked for)" } }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_checker::Standing;
 use testimony_engine::Role;
 
@@ -12,7 +12,7 @@ use crate::formats::html::page::{prose, section};
 use crate::overview::coverage::Coverage;
 use crate::words::phrase::{self, counted};
 
-pub(super) fn story(run: &RunFacts<'_>) -> Markup {
+pub(super) fn story(run: &RunFacts<'_>) -> Html {
     let steps = html! {
         div.scroll tabindex="0" role="group" aria-label="Steps to the violation" {
             table { tbody { @for step in run.recap { tr {
@@ -30,7 +30,7 @@ pub(super) fn story(run: &RunFacts<'_>) -> Markup {
 }
 
 /// Links that work while the page lies in the run's folder.
-pub(super) fn files(run: &RunFacts<'_>) -> Markup {
+pub(super) fn files(run: &RunFacts<'_>) -> Html {
     html! {
         @if !run.files.is_empty() {
             nav.files aria-label="The run's files" {
@@ -47,7 +47,7 @@ pub(super) fn files(run: &RunFacts<'_>) -> Markup {
     }
 }
 
-pub(super) fn coverage(coverage: &Coverage) -> Markup {
+pub(super) fn coverage(coverage: &Coverage) -> Html {
     // A routine row has nothing to say, such as that no fault hit the leader in a run without any.
     let rows = Vec::from_iter(coverage.lines.iter().filter(|row| !row.is_routine));
     if rows.is_empty() {
@@ -62,7 +62,7 @@ pub(super) fn coverage(coverage: &Coverage) -> Markup {
 }
 
 /// Lists each property of a run that has passed, with how much of it was checked.
-pub(super) fn properties(run: &RunFacts<'_>) -> Markup {
+pub(super) fn properties(run: &RunFacts<'_>) -> Html {
     let nodes = counted(run.plan.nodes.into(), "node");
     let statuses = run.status.iter().flat_map(|sample| sample.nodes.values());
     let leaders = statuses.filter(|status| status.role == Some(Role::Leader));

@@ -1,6 +1,6 @@
 //! The skeleton of a page: one file that needs nothing from anywhere else.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use crate::decision::outcome::RunOutcome;
 use crate::overview::harm::Harm;
@@ -35,7 +35,7 @@ impl Banner {
 }
 
 /// Wraps `content` in a self-contained HTML document, below a banner that states the outcome.
-pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
+pub(crate) fn page(banner: &Banner, content: &Html) -> String {
     let document = html! {
         (DOCTYPE)
         html lang="en" {
@@ -56,8 +56,8 @@ pub(crate) fn page(banner: &Banner, content: &Markup) -> String {
 }
 
 /// Renders the `<head>` element, with the style sheet inlined.
-fn render_head(banner: &Banner) -> Markup {
-    let style = PreEscaped(include_str!("style.css"));
+fn render_head(banner: &Banner) -> Html {
+    let style = Html::from_already_escaped_const(include_str!("style.css"));
     html! {
         head {
             meta charset="utf-8";
@@ -71,7 +71,7 @@ fn render_head(banner: &Banner) -> Markup {
 }
 
 /// Renders the banner in the colour of its outcome.
-fn render_banner(banner: &Banner) -> Markup {
+fn render_banner(banner: &Banner) -> Html {
     html! {
         div class={ "banner " (banner.outcome.name()) } {
             header {
@@ -94,7 +94,7 @@ fn sanitized(page: &str) -> String {
 }
 
 /// Sentences in which backticks mark code. A value in double quotes keeps its backticks.
-pub(crate) fn prose(text: &str) -> Markup {
+pub(crate) fn prose(text: &str) -> Html {
     let mut parts = Vec::new();
     let mut rest = text;
     while let Some(start) = start_of_code(rest)
@@ -125,12 +125,12 @@ fn start_of_code(text: &str) -> Option<usize> {
 }
 
 /// A section with a heading.
-pub(crate) fn section(title: &str, content: &Markup) -> Markup {
+pub(crate) fn section(title: &str, content: &Html) -> Html {
     html! { section { h2 { (title) } (content) } }
 }
 
 /// A swatch and what it stands for, for each pair of class and words.
-pub(crate) fn legend(entries: &[(&str, &str)]) -> Markup {
+pub(crate) fn legend(entries: &[(&str, &str)]) -> Html {
     html! {
         ul.legend {
             @for (class, words) in entries { li { i class=(class) {} (words) } }
@@ -139,7 +139,7 @@ pub(crate) fn legend(entries: &[(&str, &str)]) -> Markup {
 }
 
 /// A number or a word in large letters, with what it counts under it.
-pub(crate) fn tiles(tiles: &[(String, String)]) -> Markup {
+pub(crate) fn tiles(tiles: &[(String, String)]) -> Html {
     html! {
         ul.tiles {
             @for (value, words) in tiles { li { b { (value) } span { (words) } } }
@@ -148,7 +148,7 @@ pub(crate) fn tiles(tiles: &[(String, String)]) -> Markup {
 }
 
 /// A command to copy.
-pub(crate) fn command(command: &str) -> Markup {
+pub(crate) fn command(command: &str) -> Html {
     html! { pre.command { code { (command) } } }
 }
 

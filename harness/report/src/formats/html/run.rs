@@ -1,6 +1,6 @@
 //! The sections of a run's page.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use testimony_engine::{InjectionRecord, Nanos, NodeStatus, StatusSample};
 
 use crate::decision::outcome::RunOutcome;
@@ -25,7 +25,7 @@ use crate::words::{links, phrase};
 const INJECTIONS_MAX: usize = 400;
 
 /// Renders the body of a test run's HTML report, with the most useful sections first.
-pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Markup) -> Markup {
+pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Html) -> Html {
     let outcome = report.outcome();
     let coverage = coverage_sections(report, run);
     let error_section = error_section(report);
@@ -54,7 +54,7 @@ pub(super) fn sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Marku
 }
 
 /// Renders how much the run has tested, in numbers and in words.
-fn coverage_sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
+fn coverage_sections(report: &Report<'_>, run: &RunFacts<'_>) -> Html {
     let coverage = Coverage::measure(report, run);
     html! {
         (numbers(run, report.end(), &coverage))
@@ -64,7 +64,7 @@ fn coverage_sections(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
 }
 
 /// Renders the proof of the verdict, the course of the run, and the guarantees that hold.
-fn analysis_sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Markup) -> Markup {
+fn analysis_sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Html) -> Html {
     html! {
         (proof(report))
         (explorer)
@@ -75,7 +75,7 @@ fn analysis_sections(report: &Report<'_>, run: &RunFacts<'_>, explorer: &Markup)
 }
 
 /// Renders the commands that repeat and debug the run.
-fn rerun_instructions(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
+fn rerun_instructions(report: &Report<'_>, run: &RunFacts<'_>) -> Html {
     html! {
         (command(&report.command))
         @if let Some(debug_command) = report.stop_command() {
@@ -90,7 +90,7 @@ fn rerun_instructions(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
     }
 }
 
-fn numbers(run: &RunFacts<'_>, end: u64, coverage: &Coverage) -> Markup {
+fn numbers(run: &RunFacts<'_>, end: u64, coverage: &Coverage) -> Html {
     let summary = run.summary;
     let tile = |number: u64, noun: &str, rest: &str| {
         let words = format!("{} {rest}", phrase::plural(number, noun));
@@ -113,7 +113,7 @@ fn numbers(run: &RunFacts<'_>, end: u64, coverage: &Coverage) -> Markup {
 }
 
 /// The events inside the nodes, in words and as a drawing; empty if the run has no story.
-fn story_section(report: &Report<'_>) -> Markup {
+fn story_section(report: &Report<'_>) -> Html {
     let sentences = report.story();
     if sentences.is_empty() {
         return html! {};
@@ -149,7 +149,7 @@ fn roles_title_and_legend(
 }
 
 /// Renders the section "Over time": plots of the faults, the nodes' roles, throughput and latency.
-fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Markup {
+fn over_time(report: &Report<'_>, run: &RunFacts<'_>) -> Html {
     let all_roles = run.roles();
     let statistics = report.figures();
     let calls = &statistics.samples.ended;
@@ -218,8 +218,8 @@ impl TimePlotter {
         &self,
         title: &str,
         legend_entries: &[(&str, &str)],
-        draw: &dyn Fn(&Frame) -> Option<Markup>,
-    ) -> Markup {
+        draw: &dyn Fn(&Frame) -> Option<Html>,
+    ) -> Html {
         let drawing =
             Sheet::both(|sheet| draw(&Frame::new(sheet, self.run_end, self.faults.clone())));
         html! {
@@ -248,7 +248,7 @@ fn outcome_legend(
     entries
 }
 
-fn operations(run: &RunFacts<'_>) -> Markup {
+fn operations(run: &RunFacts<'_>) -> Html {
     let operations = &run.summary.operations;
     html! {
         @if operations.is_empty() { p { "No operation was called." } } @else {
@@ -276,7 +276,7 @@ fn operations(run: &RunFacts<'_>) -> Markup {
 }
 
 /// Renders the table of errors, unless no operation has ended with one.
-fn error_section(report: &Report<'_>) -> Markup {
+fn error_section(report: &Report<'_>) -> Html {
     let kinds = report.errors();
     if kinds.is_empty() {
         return html! {};
@@ -306,7 +306,7 @@ fn error_section(report: &Report<'_>) -> Markup {
 }
 
 /// Renders the table of injected faults, with notes on those that went wrong.
-fn injections(run: &RunFacts<'_>) -> Markup {
+fn injections(run: &RunFacts<'_>) -> Html {
     // List only the earliest faults, to keep the page small.
     let mut listed: Vec<&InjectionRecord> = run.injections.iter().collect();
     listed.sort_by_key(|injection| (injection.requested_at, injection.injection));
@@ -326,7 +326,7 @@ fn injections(run: &RunFacts<'_>) -> Markup {
 }
 
 /// Renders a table with a row for each injected fault.
-fn injection_table(records: &[&InjectionRecord], run: &RunFacts<'_>) -> Markup {
+fn injection_table(records: &[&InjectionRecord], run: &RunFacts<'_>) -> Html {
     let headings = [
         "Kind",
         "What was done",
@@ -362,7 +362,7 @@ fn note_on<'a>(injection: &'a InjectionRecord, run: &RunFacts<'_>) -> Option<&'a
     injection.note.as_deref().or(purpose)
 }
 
-fn injection_row(injection: &InjectionRecord, run: &RunFacts<'_>, has_notes: bool) -> Markup {
+fn injection_row(injection: &InjectionRecord, run: &RunFacts<'_>, has_notes: bool) -> Html {
     let action = links::action(&injection.action.to_string(), run.plan.nodes as usize);
     html! {
         tr {
@@ -386,7 +386,7 @@ fn seconds_or_dash(time: Option<Nanos>) -> String {
     }
 }
 
-fn yes_or_no(is_yes: bool) -> Markup {
+fn yes_or_no(is_yes: bool) -> Html {
     if is_yes {
         html! { "yes" }
     } else {
@@ -394,7 +394,7 @@ fn yes_or_no(is_yes: bool) -> Markup {
     }
 }
 
-fn plan(run: &RunFacts<'_>) -> Markup {
+fn plan(run: &RunFacts<'_>) -> Html {
     html! {
         div.scroll tabindex="0" role="group" aria-label="Plan" {
             table {

@@ -1,7 +1,7 @@
 //! The frame that all drawings over a run's time share: one time axis, so that they line up, and
 //! the faults shaded behind.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::plot::canvas::axis::Linear;
 use crate::plot::canvas::label::Px;
@@ -42,7 +42,7 @@ impl Frame {
     }
 
     /// The faults as shades from `top` to `bottom`.
-    pub(crate) fn shades(&self, top: f64, bottom: f64) -> Markup {
+    pub(crate) fn shades(&self, top: f64, bottom: f64) -> Html {
         html! {
             @for band in &self.bands {
                 rect class="shade" x=(Px(self.x(band.from))) y=(Px(top)) height=(Px(bottom - top))
@@ -54,7 +54,7 @@ impl Frame {
     }
 
     /// Seconds along the bottom, with a thin line up to `top` for each.
-    pub(crate) fn seconds(&self, top: f64, bottom: f64) -> Markup {
+    pub(crate) fn seconds(&self, top: f64, bottom: f64) -> Html {
         let ticks = Linear::new(0.0, self.end as f64 / 1e9, LEFT, self.sheet.right())
             .ticks(self.sheet.share(12));
         html! {

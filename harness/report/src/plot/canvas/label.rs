@@ -63,9 +63,9 @@ impl fmt::Display for Px {
     }
 }
 
-impl maud::Render for Px {
-    fn render_to(&self, buffer: &mut String) {
-        buffer.push_str(&self.to_string());
+impl maud::ToHtml for Px {
+    fn append_html_to(&self, output: &mut maud::Output) {
+        output.push(maud::display(self));
     }
 }
 

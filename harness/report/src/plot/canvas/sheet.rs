@@ -2,7 +2,7 @@
 //! be read: so each is made for a wide window and for a narrow one, and the style sheet shows one
 //! of them, scaled to its box.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use crate::plot::canvas::label::{Extent, Px, width};
 
@@ -15,7 +15,7 @@ pub(crate) enum Sheet {
 
 impl Sheet {
     /// Draws a plot twice, for a wide and for a narrow window; `None` if there is nothing to draw.
-    pub(crate) fn both(draw: impl Fn(Sheet) -> Option<Markup>) -> Option<Markup> {
+    pub(crate) fn both(draw: impl Fn(Sheet) -> Option<Html>) -> Option<Html> {
         Some(html! { (draw(Sheet::Wide)?) (draw(Sheet::Narrow)?) })
     }
 
@@ -60,7 +60,7 @@ impl Sheet {
     }
 
     /// The finished drawing.
-    pub(crate) fn drawing(self, label: &str, height: f64, content: &Markup) -> Markup {
+    pub(crate) fn drawing(self, label: &str, height: f64, content: &Html) -> Html {
         html! {
             div class={ "drawing " (self.name()) } {
                 svg xmlns="http://www.w3.org/2000/svg" role="img" aria-label=(label)

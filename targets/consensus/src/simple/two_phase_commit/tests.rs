@@ -111,7 +111,7 @@ fn a_late_vote_does_not_count_for_another_transaction() {
     net.slow.insert((NodeId(2), NodeId(1)));
     net.ask(1, add(4));
     net.flush();
-    let late: Vec<_> = net.wire.drain(..).collect();
+    let late = std::mem::take(&mut net.wire);
     net.start(1);
     net.heal();
     net.cut_links(&[1], &[2]);
