@@ -1,102 +1,35 @@
-//! Chain replication under plans that the test builds and judges itself, which `hunt.rs` need not.
+//! Chain replication under scenarios that are run as they are written, where a hunt varies them.
 //!
-//! `OWN_PROTOCOL_SEEDS=2000 cargo test --release -p own-protocol` tries so many.
+//! `OWN_PROTOCOL_SEEDS=2000 cargo test --release -p own-protocol` tries so many seeds.
 
-use std::collections::BTreeSet;
-use std::time::Duration;
+use std::fs;
 
 use own_protocol::Chain;
-use testimony_checker::{Budget, Verdict, check_recorded};
-use testimony_consensus::machine::store::Store;
-use testimony_engine::{
-    Draft, Fault, FaultKind, NemesisDraft, Plan, PlannedInjection, Recovery, TargetInfo,
-};
-use testimony_history::{Model, ReadOptions, read};
-use testimony_sim::{SimError, SimOptions, Simulated, simulate_replica};
+use testimony::protocol::Store;
+use testimony::{Options, Outcome, Report, simulate};
 
 /// How many seeds a plain run of the tests tries.
 const SEEDS: u64 = 3;
-/// How long each run is under faults, in virtual time.
-const TIME: Duration = Duration::from_secs(10);
+/// What all scenarios share. No other node ever becomes the head, so no failover is awaited.
+const CLUSTER: &str = "nodes = 3\ntime = '10s'\nrequire_failover = false";
 
-/// What the protocol claims to stand, and what it can be asked for. A plan is made for it: what is
-/// not in here is refused.
-fn target() -> TargetInfo {
-    let impossible = |kind: &FaultKind| {
-        matches!(
-            kind,
-            FaultKind::Membership | FaultKind::TransferLeader | FaultKind::SnapshotNow
-        )
-    };
-    TargetInfo {
-        name: "chain".to_owned(),
-        summary: "chain replication with a chain that never changes".to_owned(),
-        modes: vec!["hasty".to_owned()],
-        labs: vec!["sim".to_owned()],
-        models: vec![Model::Kv, Model::CasRegister, Model::Counter],
-        faults: FaultKind::of_crashes()
-            .filter(|kind| !impossible(kind))
-            .collect(),
-        beyond: [FaultKind::WipeDisk, FaultKind::Lie].into(),
-        ..TargetInfo::default()
-    }
+fn options(scenario: &str) -> Options {
+    let seeds =
+        std::env::var("OWN_PROTOCOL_SEEDS").map_or(SEEDS, |seeds| seeds.parse().expect("a number"));
+    Options::new("chain")
+        .scenario(&format!("{CLUSTER}\n{scenario}"))
+        .seeds(0..seeds)
 }
 
-/// Everything of a run: which faults and when, which calls, all drawn from the seed.
-fn plan(name: &str, seed: u64, change: impl FnOnce(&mut Draft)) -> Plan {
-    let mut draft = Draft {
-        target: Some(name.to_owned()),
-        seed: Some(seed),
-        nodes: Some(3),
-        time: Some(TIME),
-        ..Draft::default()
-    };
-    change(&mut draft);
-    Plan::resolve(draft, &target()).expect("the plan is possible")
-}
-
-fn no_faults(draft: &mut Draft) {
-    draft.nemesis = Some(NemesisDraft {
-        kinds: Some(BTreeSet::new()),
-        ..NemesisDraft::default()
-    });
-}
-
-fn run(plan: &Plan) -> Simulated {
-    simulate_replica::<Chain<Store>>(plan, SimOptions::default()).expect("it can be simulated")
-}
-
-/// What clients saw, judged. A verdict about nothing would be worth nothing, so a run must have
-/// tested something: calls were completed, also under faults, and the faults had an effect.
-fn judge(plan: &Plan, run: &Simulated) -> Verdict {
-    assert_eq!(run.summary.shortcomings(), [], "seed {}", plan.seed);
-    let recording = read(run.history.as_slice(), &ReadOptions::default()).expect("well-formed");
-    let (history, _) = recording.history(plan.model()).expect("it fits the model");
-    check_recorded(plan.model(), None, &history, &Budget::for_tests()).verdict
-}
-
-fn seeds() -> u64 {
-    std::env::var("OWN_PROTOCOL_SEEDS").map_or(SEEDS, |seeds| seeds.parse().expect("a number"))
+/// A file of the run that the report is about.
+fn recorded(report: &Report, file: &str) -> String {
+    let folder = report.folder().expect("a run is recorded");
+    fs::read_to_string(folder.join(file)).expect("the run has this file")
 }
 
 #[test]
 fn the_chain_is_linearizable_under_all_faults_that_it_claims_to_stand() {
-    for seed in 0..seeds() {
-        let plan = plan("chain", seed, |_| {});
-        let run = run(&plan);
-        assert_eq!(run.breach, None, "seed {seed}");
-        assert!(run.deaths.is_empty(), "seed {seed}: {:?}", run.deaths);
-        let recovery = &run.summary.recovery;
-        assert!(
-            matches!(recovery, Recovery::Recovered { .. }),
-            "seed {seed}: {recovery:?}"
-        );
-        let verdict = judge(&plan, &run);
-        assert!(
-            matches!(verdict, Verdict::Linearizable(_)),
-            "seed {seed}: {verdict:?}"
-        );
-    }
+    simulate::<Chain<Store>>(&options("")).unwrap();
 }
 
 /// The planted mistake: the head answers before the tail has the update, so that a client reads at
@@ -104,59 +37,62 @@ fn the_chain_is_linearizable_under_all_faults_that_it_claims_to_stand() {
 /// only clients can tell.
 #[test]
 fn a_head_that_answers_before_the_tail_has_it_is_found() {
-    for seed in 0..seeds() {
-        let plan = plan("chain:hasty", seed, no_faults);
-        let run = run(&plan);
-        assert_eq!(run.breach, None, "seed {seed}");
-        let Verdict::Illegal(found) = judge(&plan, &run) else {
-            panic!("seed {seed} did not find it");
-        };
-        assert!(!found.explanation.headline.is_empty());
+    let options = options("mode = 'hasty'\nnemesis = 'none'").keep_going();
+    let error = simulate::<Chain<Store>>(&options).unwrap_err();
+    let report = error.report().expect("it has run");
+    assert_eq!(report.outcome(), Outcome::Violation, "{report}");
+
+    let counts = report.counts().expect("it has counted its runs");
+    assert_eq!(counts.passed, 0, "{report}");
+    for cause in counts.findings.keys() {
+        assert!(cause.starts_with("linearizability"), "{report}");
     }
 }
 
 /// The price of a chain that never changes.
 #[test]
 fn the_chain_acknowledges_no_update_while_any_of_its_nodes_is_dead() {
-    let plan = plan("chain", 1, |draft| {
-        draft.injections = Some(vec![PlannedInjection {
-            id: 1,
-            at: Duration::ZERO,
-            duration: TIME,
-            kind: FaultKind::KillMinority,
-            fault: Fault::Kill {
-                nodes: vec!["n2".into()],
-            },
-        }]);
-    });
-    let run = run(&plan);
-    let writes = run.summary.operations["write"];
-    assert!(writes.unknown > writes.completed / 10, "{writes:?}");
-    assert!(matches!(run.summary.recovery, Recovery::Recovered { .. }));
-    assert!(matches!(judge(&plan, &run), Verdict::Linearizable(_)));
+    let scenario = "
+        [[injections]]
+        at = '1s'
+        duration = '8s'
+        kind = 'kill-one'
+        fault = { do = 'kill', nodes = ['n2'] }";
+    let report = simulate::<Chain<Store>>(&options(scenario).record_a_pass()).unwrap();
+
+    let history = recorded(&report, "history.jsonl");
+    let while_dead = history
+        .lines()
+        .skip_while(|event| !event.contains(r#""state":"start""#))
+        .take_while(|event| !event.contains(r#""state":"end""#));
+    let writes = Vec::from_iter(while_dead.filter(|event| event.contains(r#""f":"write""#)));
+    let count = |ending: &str| writes.iter().filter(|event| event.contains(ending)).count();
+    // The few that are acknowledged had reached the tail before the kill.
+    assert!(count(r#""type":"info""#) > 5 * count(r#""type":"ok""#));
 }
 
 #[test]
 fn a_seed_is_a_run() {
-    let plan = plan("chain", 3, |_| {});
-    let one = run(&plan);
-    let other = run(&plan);
-    assert!(one.history == other.history && one.injections == other.injections);
+    let options = options("").seeds(3..4).record_a_pass();
+    let one = simulate::<Chain<Store>>(&options).unwrap();
+    let other = simulate::<Chain<Store>>(&options).unwrap();
+    assert_ne!(one.folder(), other.folder());
+    for file in ["history.jsonl", "injections.jsonl"] {
+        assert!(recorded(&one, file) == recorded(&other, file), "{file}");
+    }
 }
 
 #[test]
 fn a_mode_that_there_is_none_of_is_refused() {
-    let mut plan = plan("chain", 1, |_| {});
-    plan.mode = Some("reckless".to_owned());
-    let refused = simulate_replica::<Chain<Store>>(&plan, SimOptions::default());
-    assert!(matches!(refused, Err(SimError::Start(_))));
+    let error = simulate::<Chain<Store>>(&options("mode = 'reckless'")).unwrap_err();
+    assert!(error.report().is_none(), "{error}");
+    assert!(error.to_string().contains("reckless"), "{error}");
 }
 
 /// It would be planted nowhere, and the run would pass.
 #[test]
 fn a_bug_that_nobody_knows_is_refused() {
-    let mut plan = plan("chain", 1, |_| {});
-    plan.bug = Some("forgets-everything".to_owned());
-    let refused = simulate_replica::<Chain<Store>>(&plan, SimOptions::default());
-    assert!(matches!(refused, Err(SimError::UnknownBug(_))));
+    let error = simulate::<Chain<Store>>(&options("bug = 'forgets-everything'")).unwrap_err();
+    assert!(error.report().is_none(), "{error}");
+    assert!(error.to_string().contains("forgets-everything"), "{error}");
 }
