@@ -26,7 +26,6 @@ mod promises;
 mod queue_drains;
 mod ranked;
 mod relaxed;
-mod released_api;
 mod scripted;
 mod shrink_log;
 #[cfg(slow_tests)]

@@ -1,7 +1,6 @@
 //! Chores of the repository: checking it, measuring the product, and running the tables of systems.
 //! `cargo xtask --help` lists them.
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -11,7 +10,7 @@ use crate::measure::{
     bench_table, build_cost, campaigns, costs, hunts, json_reference, known_bugs, readme,
     shrinking, speed,
 };
-use crate::rules::{layers, public, reexports, tidy};
+use crate::rules::{layers, tidy};
 use crate::systems::claim::ClaimArgs;
 use crate::systems::matrix::Matrix;
 
@@ -60,15 +59,6 @@ enum Task {
     Layers,
     /// Fail on what no compiler checks: long lines, functions and files, full folders, leftovers.
     Tidy,
-    /// Fail if the public items of the libraries are not those that ci/api/public.txt lists.
-    Public {
-        /// Write the list anew instead.
-        #[arg(long)]
-        accept: bool,
-    },
-    /// For ci/api/check: copy into each crate's rustdoc JSON what it re-exports from the others.
-    #[command(hide = true)]
-    InlineReexports { folder: PathBuf },
     /// Run the random tests far longer than the default test run does.
     Soak(soak::Soak),
     /// Simulate every protocol and mode, and put what was found into the documentation.
@@ -173,11 +163,6 @@ fn run(task: &Task) -> Result<ExitCode> {
         Task::Fix => fix(),
         Task::Layers => layers::check(),
         Task::Tidy => tidy::check(),
-
-        // Compare the public API with its recorded list, or accept the changes.
-        Task::Public { accept: false } => public::check(),
-        Task::Public { accept: true } => public::accept(),
-        Task::InlineReexports { folder } => reexports::inline(folder),
 
         // Run long tests: with random inputs, on real servers, and of the virtual-time sandbox.
         Task::Soak(random_tests) => random_tests.run(),

@@ -7,6 +7,4 @@ mod lab_names;
 pub(crate) mod layers;
 mod modules;
 mod names;
-pub(crate) mod public;
-pub(crate) mod reexports;
 pub(crate) mod tidy;

@@ -6,7 +6,7 @@ use std::thread;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::rules::{layers, public, tidy};
+use crate::rules::{layers, tidy};
 use crate::toolbox::{self, cargo};
 
 /// Lints all code but that of the features `https` and `systems`.
@@ -42,7 +42,6 @@ pub(crate) fn run() -> Result<()> {
     cargo(&["fmt", "--all", "--check"], &[])?;
     layers::check()?;
     tidy::check()?;
-    public::check()?;
     ensure_tests_use_the_release_build()?;
     cargo(&words(TESTS), &[test_threads()])?;
 

@@ -1,7 +1,7 @@
 //! Finds types of one crate that share a name.
 //!
 //! It looks at the structs, enums and traits of modules outside test code. An alias or a re-export
-//! is no new type, so a released name can stay as one.
+//! is no new type.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
