@@ -67,17 +67,19 @@ class Lmdb:
 
 
 class Leveldb:
+    PREFIX, LIBRARY = "leveldb", "libleveldb.so.1d"
+
     def __init__(self, data, flags):
-        self.lib = ctypes.CDLL("libleveldb.so.1d")
+        self.lib = ctypes.CDLL(self.LIBRARY)
         options, self.reads, self.writes = (
             self.make(f"{name}options_create") for name in ["", "read", "write"]
         )
-        self.lib.leveldb_options_set_create_if_missing(options, True)
-        self.lib.leveldb_writeoptions_set_sync(self.writes, flags == "sync")
+        self.make("options_set_create_if_missing", options, True)
+        self.make("writeoptions_set_sync", self.writes, flags == "sync")
         self.db = self.call("open", options, data.encode())
 
     def make(self, name, *arguments):
-        function = getattr(self.lib, f"leveldb_{name}")
+        function = getattr(self.lib, f"{self.PREFIX}_{name}")
         function.restype = c_void_p
         return c_void_p(function(*arguments))
 
@@ -98,6 +100,11 @@ class Leveldb:
         self.call("put", self.db, self.writes, key.encode(), key_size, value.encode(), value_size)
 
 
+class Rocksdb(Leveldb):
+    PREFIX, LIBRARY = "rocksdb", "librocksdb.so.7.8"
+
+
 def open_engine(data, way):
     name, *settings = way.split("-")
-    return {"sqlite": Sqlite, "lmdb": Lmdb, "leveldb": Leveldb}[name](data, *settings)
+    engines = {"sqlite": Sqlite, "lmdb": Lmdb, "leveldb": Leveldb, "rocksdb": Rocksdb}
+    return engines[name](data, *settings)
