@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::{NodeSource, RunSpec, quoted, span};
+use testimony_engine::{NodeSource, Plan, quoted, span};
 use testimony_report::{Report, RunOutcome};
 use testimony_sim::Simulator;
 
@@ -127,13 +127,13 @@ impl NextStep {
 
     /// The step after a run with a violation: shrinking or confirming it. `None` for a protocol in
     /// a user's test, which no command can run.
-    pub(crate) fn after_red_run(plan: &RunSpec, folder: &Path) -> Option<Self> {
+    pub(crate) fn after_red_run(plan: &Plan, folder: &Path) -> Option<Self> {
         if plan.target == Simulator::OWN_TARGET {
             return None;
         }
         let lab = plan.lab_kind().row();
         // An external cluster keeps its state from one try to the next, so it is not shrunk.
-        let is_shrunk = plan.script.is_some() || plan.keys().shrunk;
+        let is_shrunk = plan.script.is_some() || plan.keys.shrunk;
         if lab.nodes == NodeSource::Running || is_shrunk {
             return Some(NextStep::on("confirm", folder));
         }
@@ -141,10 +141,10 @@ impl NextStep {
     }
 
     /// The step after shrinking has left `plan` in `folder`: confirming it, or shrinking further.
-    pub(crate) fn after_shrinking(plan: &RunSpec, folder: &Path, ending: ShrinkEnding) -> Self {
+    pub(crate) fn after_shrinking(plan: &Plan, folder: &Path, ending: ShrinkEnding) -> Self {
         // With one fault left, a plan is small enough to work with. A trigger may inject any number
         // of faults.
-        let is_large = plan.injections.len() > 1 || !plan.keys().triggers.is_empty();
+        let is_large = plan.injections.len() > 1 || !plan.keys.triggers.is_empty();
         match ending {
             ShrinkEnding::CutShort if is_large => NextStep::on(shrink_command(plan), folder),
             ShrinkEnding::TooBrief(within) if is_large => {
@@ -177,7 +177,7 @@ impl NextStep {
 }
 
 /// The words of the command that shrinks the plan of a run.
-fn shrink_command(plan: &RunSpec) -> &'static str {
+fn shrink_command(plan: &Plan) -> &'static str {
     if plan.lab_kind().row().repeatable {
         "shrink"
     } else {

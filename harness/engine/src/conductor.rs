@@ -38,7 +38,7 @@ use crate::fault::action::Action;
 use crate::fault::idleness::Idleness;
 use crate::finding::{Monitor, TakeAway};
 use crate::plan::virtual_lab::Behaviours;
-use crate::plan::{CALL_GRACE, Plan, RunSpec, Tempo};
+use crate::plan::{CALL_GRACE, Plan, Tempo};
 use crate::recording::summary::RunSummary;
 use crate::trigger::StrikeLog;
 use crate::units::nanos::Nanos;
@@ -136,17 +136,12 @@ pub struct Conductor {
 }
 
 impl Conductor {
-    /// A run of `plan` that has not begun. It begins with [`Signal::Started`].
-    pub fn new(plan: &Plan) -> Self {
-        Conductor::of(&RunSpec::of(plan))
-    }
-
     /// Creates the state machine that drives the test run `spec`: it makes client calls, injects
     /// faults, heals them, and finally reads all data. The run begins with [`Signal::Started`].
-    pub fn of(spec: &RunSpec) -> Self {
+    pub fn new(spec: &Plan) -> Self {
         // The monitor may require more time for recovery, so it comes with an adjusted plan.
         let (plan, monitor) = &monitoring::prepare(spec);
-        let settings = spec.keys();
+        let settings = &spec.keys;
         // Plans stored by old versions must replay unchanged, so they get no extra final reads.
         let may_add_final_reads = spec.has_whole_ending();
 

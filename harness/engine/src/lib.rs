@@ -1,6 +1,6 @@
 //! The pure heart of a run: what to do, and when, as a function of what has happened.
 //!
-//! A [`Draft`] is what a user asked for; [`Plan::resolve`] makes it a [`Plan`], in which nothing is
+//! A [`Scenario`] is what a user asked for; [`Plan::resolve`] makes it a [`Plan`], in which nothing is
 //! left to chance. The [`Conductor`] carries a plan out: a lab tells it what happened (a [`Signal`]
 //! and the time), and it answers with what to do next ([`Command`]s). It has no clock, no socket
 //! and no thread, so a lab of real processes and a simulated one drive the same code, and the same
@@ -33,7 +33,6 @@ pub use plan::{draft, shrink};
 #[doc(hidden)]
 pub use recording::journal;
 pub use recording::{power, record, story, summary};
-pub use scenario as own;
 pub use target::map_lock;
 pub use units::{json, nanos, number, span};
 
@@ -52,8 +51,8 @@ pub use fault::{
 };
 pub use labs::{Capability, LabKind, LabRow, NodeSource};
 pub use nemesis::NemesisParams;
-pub use plan::draft::{Draft, NemesisDraft, WorkloadDraft};
-pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, RunSpec, Script, TargetInfo};
+pub use plan::draft::{NemesisDraft, WorkloadDraft};
+pub use plan::{BugInfo, Plan, PlanError, PlannedCall, RunProfile, Scenario, Script, TargetInfo};
 pub use recording::exits::DeclaredExit;
 pub use recording::output::OutputSizes;
 pub use recording::races::{CodeSample, ThreadHold};
@@ -64,7 +63,7 @@ pub use recording::summary::{
     FinalReadCounts, InjectionCounts, InjectionTrouble, Misread, OperationCounts, Recovery,
     RunSummary, Shortcoming, Trouble,
 };
-pub use scenario::{External, OwnSystem};
+pub use scenario::External;
 pub use target::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeFile,
     NodeSpec, Program, Target,

@@ -8,48 +8,48 @@ pub mod virtual_lab;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-use testimony_core::Model;
+use serde::Serialize;
+use testimony_core::{Level, Model};
 
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::cluster::place::ClientPlace;
 use crate::cluster::site::SiteDelays;
 use crate::fault::Selector;
 use crate::labs::{LabKind, NodeSource};
-use crate::scenario::{External, OwnSystem};
+use crate::scenario::{Description, External};
 use crate::units::span;
 use crate::workload::WorkloadParams;
+use virtual_lab::Virtual;
 
-mod compat;
 mod error;
+mod file;
 mod keys;
 mod resolve;
 mod scenario;
 mod script;
-mod spec;
 mod system;
+mod tables;
 mod target_info;
 mod validate;
 
 pub use crate::fault::PlannedInjection;
-pub use compat::released::{boxed, isolation, promise};
 pub use error::PlanError;
 #[doc(hidden)]
 pub use keys::scenario_schema;
 pub(crate) use keys::{DrawRoom, draw_keys, drawn_values};
-pub(crate) use scenario::Scenario;
+pub use scenario::Scenario;
 pub use script::{PlannedCall, Script};
-pub use spec::RunSpec;
-pub use spec::compose::Compose;
+pub use tables::compose::Compose;
 #[doc(hidden)]
-pub use spec::hunt_keys::HuntCount;
-pub(crate) use spec::hunt_keys::HuntKeys;
-pub use spec::hunt_keys::{Choices, LinkOrder, SimKeys, Values};
+pub use tables::hunt_keys::HuntCount;
+pub(crate) use tables::hunt_keys::HuntKeys;
+pub use tables::hunt_keys::{Choices, LinkOrder, SimKeys, Values};
+pub use tables::known::KnownFinding;
+pub use tables::property::{ISOLATION, NamedPromise};
 #[doc(hidden)]
-pub use spec::keys::PlanOrigin;
-pub use spec::keys::{ScenarioKeys, Server, ServerProgram};
-pub use spec::known::KnownFinding;
-pub use spec::tempo::{Tempo, Until};
+pub use tables::shared_keys::PlanOrigin;
+pub use tables::shared_keys::{Server, ServerProgram, SharedKeys};
+pub use tables::tempo::{Tempo, Until};
 pub use target_info::{BugInfo, RunProfile, TargetInfo};
 
 /// The version of the file's format.
@@ -64,9 +64,9 @@ const NODES_MAX: u32 = 99;
 /// How much longer than its timeout a call may take before it is given up.
 pub(crate) const CALL_GRACE: Duration = Duration::from_secs(1);
 
-/// A fully resolved run. The order of the fields is their order in `plan.toml`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
+/// A fully resolved run. The order of the fields is their order in `plan.toml`, and
+/// [`to_toml`](Self::to_toml) places those that are skipped here.
+#[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Plan {
     /// The version of the file's format: 1.
     pub version: u32,
@@ -76,10 +76,8 @@ pub struct Plan {
     /// The system under test.
     pub target: String,
     /// The target's mode, if it has modes and one was chosen.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<String>,
     /// The name of the planted bug, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bug: Option<String>,
     /// The name of the lab.
     pub lab: String,
@@ -88,7 +86,6 @@ pub struct Plan {
     /// How many client processes at a time.
     pub clients: u32,
     /// Whether the clients are outside or beside the nodes, if the lab can tell those apart.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients_at: Option<ClientPlace>,
     /// Operations per second over all clients.
     pub rate: u32,
@@ -116,35 +113,83 @@ pub struct Plan {
     #[serde(with = "span::text")]
     pub start_wait: Duration,
     /// The program that is every node, in a lab that speaks with nodes over their standard streams.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<Vec<String>>,
     /// How far the sites are apart over which the nodes are spread, in the simulated lab. A client
     /// is at the site of its home; see [`Plan::home`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site_delays: Option<SiteDelays>,
+    /// What the system promises, if the scenario says so. [`Plan::property`] has what follows.
+    #[serde(skip)]
+    pub promise: Option<NamedPromise>,
+    /// The isolation that the database is asked for, in its own words.
+    #[serde(skip)]
+    pub isolation: Option<String>,
+    /// The level that a history of transactions must keep, if it is not left to the default.
+    #[serde(skip)]
+    pub level: Option<Level>,
     /// The target's own settings.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub settings: BTreeMap<String, String>,
     /// The workload, which chooses the operations.
     pub workload: WorkloadParams,
     /// The planned faults, in the order of their beginning.
-    #[serde(default)]
     pub injections: Vec<PlannedInjection>,
     /// An explicit list of calls, in place of those that the workload draws.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub script: Option<Script>,
-    /// A system of the user's own.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub system: Option<OwnSystem>,
     /// A cluster that already runs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub external: Option<External>,
+    /// The keys that the plan has taken over from its scenario.
+    #[serde(skip)]
+    pub keys: SharedKeys,
+    /// A system of the user's own.
+    #[serde(skip)]
+    pub system: Option<Description>,
+    /// What the run depends on in the virtual lab, besides its seed.
+    #[serde(skip)]
+    pub virtual_lab: Virtual,
 }
 
 impl Plan {
     /// The lab in which the plan runs.
     pub fn lab_kind(&self) -> LabKind {
         LabKind::of(&self.lab)
+    }
+
+    /// The name of the system under test: the scenario's `name`, or else the target.
+    pub fn system_name(&self) -> &str {
+        self.keys.name.as_ref().unwrap_or(&self.target)
+    }
+
+    /// The same run with its `[virtual]` changed.
+    #[must_use]
+    pub fn with_virtual_lab(&self, change: impl FnOnce(&mut Virtual)) -> Plan {
+        let mut plan = self.clone();
+        change(&mut plan.virtual_lab);
+        plan
+    }
+
+    /// The same run with another interleaving, which has not run yet.
+    #[must_use]
+    pub fn interleaved(&self, interleaving: u64) -> Plan {
+        let mut plan = self.clone();
+        if plan.virtual_lab.interleaving != interleaving {
+            plan.virtual_lab.interleaving = interleaving;
+            plan.virtual_lab.ran = None;
+        }
+        plan
+    }
+
+    /// The behaviours of this plan's run. A stored plan of the virtual lab keeps its own.
+    pub fn behaviours(&self) -> virtual_lab::Behaviours {
+        if self.lab_kind().row().has_interleavings {
+            virtual_lab::Behaviours::of_virtual_lab(&self.virtual_lab)
+        } else {
+            virtual_lab::Behaviours::latest()
+        }
+    }
+
+    /// Whether the run writes `ending.json`.
+    pub fn has_whole_ending(&self) -> bool {
+        self.behaviours().has_whole_ending
     }
 
     /// Whether every node has an IP address of its own, and so the same ports as the others.
@@ -219,7 +264,7 @@ impl Plan {
 
     /// How long the clients pause before the final reads, if the promise rests on those.
     pub(crate) fn quiet_time(&self) -> Option<Duration> {
-        self.promise()?.quiet_time()
+        self.weaker_promise()?.quiet_time()
     }
 
     /// The plan that heals `end` after its clients began, and is the same until then.

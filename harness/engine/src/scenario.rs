@@ -19,12 +19,10 @@ mod service;
 mod start;
 mod template;
 
-use serde::{Deserialize, Serialize};
-
 pub use access::{ClientProgram, Connection};
 pub(crate) use answers::status_in;
 pub use answers::{Answers, Condition, Heard, Meaning, Place, is_misread};
-pub use api::{Api, Operation};
+pub use api::Operation;
 pub use description::Description;
 pub use external::{Aim, Endpoint, External, UserFault};
 pub use lifecycle::{Members, Setup, Variation};
@@ -34,33 +32,6 @@ pub use service::{InService, ServiceDescription, ServiceWord};
 pub use start::{LeaderLookup, PeerFormat, Ready, Start};
 pub(crate) use template::variables_in;
 pub use template::{InCall, InCommand, InPeer, InSetup, InStart, Template, VARIABLE, Vocabulary};
-
-/// The setting of a plan that holds what [`OwnSystem`] has no field for.
-pub const SETTING: &str = "system";
-
-/// A system of the user's own.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct OwnSystem {
-    /// How a node is started. Absent where the cluster already runs.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub start: Option<Start>,
-    /// How a node shows that it serves. By default it does when it accepts connections.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub ready: Option<Ready>,
-    /// How a node shows whether it leads. Absent if the system has no leader.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub leader: Option<LeaderLookup>,
-    /// The HTTP requests that its clients may send.
-    pub http: Api,
-}
-
-impl OwnSystem {
-    /// Whether its nodes are told how to reach each other, so that links between them matter.
-    pub fn is_connected(&self) -> bool {
-        self.start.as_ref().is_some_and(Start::names_peers)
-    }
-}
 
 /// The key under which the event of an operation that was not completed has the answer as it came.
 pub const RAW_ANSWER: &str = "raw";

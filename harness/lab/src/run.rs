@@ -14,7 +14,7 @@ mod replicas;
 mod run_loop;
 
 use futures_util::future::LocalBoxFuture;
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::Plan;
 
 use crate::lab::error::LabError;
 
@@ -31,8 +31,7 @@ pub(crate) fn perform(
     options: LabOptions,
 ) -> LocalBoxFuture<'_, Result<Ended, LabError>> {
     Box::pin(async move {
-        let spec = RunSpec::try_from(plan).map_err(|error| LabError::Form(error.to_string()))?;
-        RunLoop::start(&spec, build, options)
+        RunLoop::start(plan, build, options)
             .await?
             .run_to_completion()
             .await

@@ -23,7 +23,7 @@ use testimony_core::{Event, Warning};
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage};
 use testimony_engine::proof::{Blame, BreakOff, EndRecord, Excuse, Observations, Proof};
-use testimony_engine::{InjectionRecord, NodeName, RunSpec, RunSummary};
+use testimony_engine::{InjectionRecord, NodeName, Plan, RunSummary};
 
 pub use gaps::own_fault_name;
 use outcome::RunOutcome;
@@ -36,7 +36,7 @@ pub(crate) use reason::UPDATES_UNREAD;
 #[non_exhaustive]
 pub struct Evidence<'a> {
     /// The plan of the run.
-    pub plan: &'a RunSpec,
+    pub plan: &'a Plan,
     /// The checker's verdict on the run's history.
     pub history: Standing,
     /// The summary of the run.
@@ -139,7 +139,7 @@ impl Gap {
 
 impl<'a> Evidence<'a> {
     /// A run of which only the plan, the verdict on its history and the summary are known.
-    pub fn new(plan: &'a RunSpec, history: Standing, summary: &'a RunSummary) -> Self {
+    pub fn new(plan: &'a Plan, history: Standing, summary: &'a RunSummary) -> Self {
         Evidence {
             plan,
             history,
@@ -162,7 +162,7 @@ impl<'a> Evidence<'a> {
 
     /// Whether the run was in the virtual lab, and that did not behave as Linux does.
     fn lab_differed(&self) -> bool {
-        let fingerprint = self.plan.virtual_lab().ran.as_ref();
+        let fingerprint = self.plan.virtual_lab.ran.as_ref();
         fingerprint.is_some_and(|ran| !ran.unknown_calls.is_empty() || !ran.differences.is_empty())
     }
 

@@ -22,7 +22,7 @@ mod world;
 
 use testimony_consensus::Replica;
 use testimony_consensus::machine::store::Store;
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::Plan;
 
 #[cfg(feature = "async")]
 pub use asynchronous::{Async, AsyncNode, AuditedAsync, Host, StartResult};
@@ -60,7 +60,7 @@ pub fn simulate(plan: &Plan, options: SimOptions) -> Result<Simulated, SimError>
 /// # Errors
 /// As [`simulate`].
 pub fn run(plan: &Plan, options: SimOptions) -> Result<SimRun, SimError> {
-    Simulator::BUNDLED.run(&RunSpec::of(plan), options)
+    Simulator::BUNDLED.run(plan, options)
 }
 
 /// As [`simulate`], with nodes of a protocol of one's own; `examples/own-protocol` is one. The
@@ -76,6 +76,6 @@ pub fn simulate_replica<R: Replica<Machine = Store>>(
     options: SimOptions,
 ) -> Result<Simulated, SimError> {
     Simulator::of::<R>()
-        .run(&RunSpec::of(plan), options)
+        .run(plan, options)
         .map(|run| run.simulated)
 }

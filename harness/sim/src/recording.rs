@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use serde::Serialize;
 use testimony_core::Recorder;
 use testimony_engine::journal::{Journal, header};
-use testimony_engine::{Happening, Moment, Nanos, RunSpec, StatusSample};
+use testimony_engine::{Happening, Moment, Nanos, Plan, StatusSample};
 
 /// The start time in the header of every simulated run, which reads no real clock.
 const STARTED: &str = "1970-01-01T00:00:00.000Z";
@@ -30,7 +30,7 @@ pub(super) struct Files {
 }
 
 impl SimRecording {
-    pub(super) fn begin(plan: &RunSpec, story: bool) -> io::Result<Self> {
+    pub(super) fn begin(plan: &Plan, story: bool) -> io::Result<Self> {
         let clock = Arc::new(AtomicU64::new(0));
         let shown = Arc::clone(&clock);
         let run = format!("{}-{}", plan.target, plan.seed);

@@ -6,7 +6,7 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::machine::store::Store;
 use testimony_consensus::protocols::{self, Task};
 use testimony_consensus::replica::Servable;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 
 use crate::cores::typed::TypedCores;
 use crate::cores::watch::{Observer, RunWatcher};
@@ -22,7 +22,7 @@ use crate::world::{OWN_TARGET, World, first_setup};
 #[derive(Clone, Copy, Debug)]
 pub struct Simulator {
     run: fn(Simulation<'_>) -> Result<SimRun, SimError>,
-    guarantees: fn(&RunSpec) -> Guarantees,
+    guarantees: fn(&Plan) -> Guarantees,
     watcher: Option<&'static dyn RunWatcher>,
     is_interrupted: fn() -> bool,
 }
@@ -64,13 +64,13 @@ impl Simulator {
 
     /// What the protocol promises under the mode and the settings of a plan.
     #[doc(hidden)]
-    pub fn guarantees(self, plan: &RunSpec) -> Guarantees {
+    pub fn guarantees(self, plan: &Plan) -> Guarantees {
         (self.guarantees)(plan)
     }
 
     /// Runs a plan only to show it to the observer, and discards the result.
     #[doc(hidden)]
-    pub fn observe(self, plan: &RunSpec, observer: Observer) {
+    pub fn observe(self, plan: &Plan, observer: Observer) {
         // Ignore an error, since the observer has already seen all that led to it.
         let _ = (self.run)(Simulation {
             plan,
@@ -104,7 +104,7 @@ impl Simulator {
     ///
     /// # Errors
     /// If there is no such protocol or bug, a node refuses its settings, or none ever leads.
-    pub fn run(self, plan: &RunSpec, options: SimOptions) -> Result<SimRun, SimError> {
+    pub fn run(self, plan: &Plan, options: SimOptions) -> Result<SimRun, SimError> {
         let run = |observer| {
             (self.run)(Simulation {
                 plan,
@@ -124,7 +124,7 @@ impl Simulator {
 ///
 /// # Errors
 /// As [`Simulator::run`].
-pub fn run_to(breakpoint: Breakpoint, plan: &RunSpec) -> Result<Option<Standstill>, SimError> {
+pub fn run_to(breakpoint: Breakpoint, plan: &Plan) -> Result<Option<Standstill>, SimError> {
     let cores = protocols::with(&plan.target, Inspected(plan));
     let cores = cores.ok_or_else(|| SimError::UnknownTarget(plan.target.clone()))?;
     let bug = plan.bug.as_deref().map(bug).transpose()?;
@@ -132,7 +132,7 @@ pub fn run_to(breakpoint: Breakpoint, plan: &RunSpec) -> Result<Option<Standstil
 }
 
 /// Builds a bundled protocol's nodes so that their disks can be printed at a breakpoint.
-struct Inspected<'a>(&'a RunSpec);
+struct Inspected<'a>(&'a Plan);
 
 impl Task for Inspected<'_> {
     type Outcome = Box<dyn Cores>;
@@ -152,7 +152,7 @@ fn run_bundled(simulation: Simulation<'_>) -> Result<SimRun, SimError> {
 
 /// The inputs of a simulated run, independent of the protocol's type.
 struct Simulation<'a> {
-    plan: &'a RunSpec,
+    plan: &'a Plan,
     options: SimOptions,
     observer: Option<Observer>,
     is_interrupted: fn() -> bool,
@@ -180,7 +180,7 @@ fn run_replica<R: Replica>(
 }
 
 fn perform(
-    plan: &RunSpec,
+    plan: &Plan,
     cores: &dyn Cores,
     options: SimOptions,
     is_interrupted: fn() -> bool,

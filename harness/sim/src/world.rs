@@ -28,7 +28,7 @@ use testimony_engine::proof::BreakOff;
 use testimony_engine::trigger::NodeEvent;
 use testimony_engine::{
     Chance, ClusterStatus, Command, Conductor, Happening, Moments, Nanos, NodeName, NodeStatus,
-    Phase, Plan, ProcessId, Recovery, RunSpec, Signal, Site, StatusSample,
+    Phase, Plan, ProcessId, Recovery, Signal, Site, StatusSample,
 };
 
 use super::client::{Client, Heard, Rules};
@@ -172,7 +172,7 @@ impl<'a> World<'a> {
     /// Builds the simulated cluster for `plan`, and starts its nodes. `cores` holds their protocol
     /// instances, and `bug` is a bug to plant in them.
     pub(super) fn new(
-        plan: &RunSpec,
+        plan: &Plan,
         cores: &'a dyn Cores,
         bug: Option<Bug>,
         options: SimOptions,
@@ -195,7 +195,7 @@ impl<'a> World<'a> {
     /// Creates the initial state of a cluster simulation: no node runs, and nothing is scheduled.
     /// `cores` holds the nodes' instances of the protocol under test.
     fn at_time_zero(
-        plan: &RunSpec,
+        plan: &Plan,
         cores: &'a dyn Cores,
         planted_bug: Option<Bug>,
         options: SimOptions,
@@ -207,7 +207,7 @@ impl<'a> World<'a> {
 
         // All nodes are configured alike, so the first one's guarantees hold for the cluster.
         let guarantees = cores.guarantees(&nodes[0].setup);
-        let sim_keys = plan.keys().sim;
+        let sim_keys = plan.keys.sim;
         let liveness = sim_keys
             .patience
             .map(|patience| Liveness::new(patience, &guarantees, &names));
@@ -216,7 +216,7 @@ impl<'a> World<'a> {
             // Virtual time and scheduling.
             now: Nanos::ZERO,
             agenda: Agenda::new(),
-            conductor: Conductor::of(plan),
+            conductor: Conductor::new(plan),
             signals: VecDeque::new(),
 
             // The servers and their network.
@@ -679,7 +679,7 @@ impl<'a> World<'a> {
 }
 
 /// The setup of a plan's first node, without a planted bug.
-pub(super) fn first_setup(plan: &RunSpec) -> Setup {
+pub(super) fn first_setup(plan: &Plan) -> Setup {
     Setup {
         seed: plan.seed,
         mode: plan.mode.clone(),
@@ -688,7 +688,7 @@ pub(super) fn first_setup(plan: &RunSpec) -> Setup {
     }
 }
 
-fn build_nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
+fn build_nodes<'a>(plan: &Plan, bug: Option<Bug>) -> Vec<Node<'a>> {
     let first = first_setup(plan);
     let mut nodes = Vec::new();
     for (name, &id) in plan.node_names().into_iter().zip(&first.nodes) {
@@ -702,12 +702,12 @@ fn build_nodes<'a>(plan: &RunSpec, bug: Option<Bug>) -> Vec<Node<'a>> {
     nodes
 }
 
-fn build_network(plan: &RunSpec) -> SimNetwork {
+fn build_network(plan: &Plan) -> SimNetwork {
     let mut network = SimNetwork::new(plan.seed, plan.node_names().len());
     if let Some(delays) = &plan.site_delays {
         network.spread(delays);
     }
-    if plan.keys().sim.links == LinkOrder::Ordered {
+    if plan.keys.sim.links == LinkOrder::Ordered {
         network.keep_order();
     }
     network

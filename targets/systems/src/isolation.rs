@@ -4,8 +4,8 @@ use testimony_core::Level::{
     self, ConsistentView, ReadCommitted, Serializable, StrictSerializable, StrongSnapshotIsolation,
 };
 use testimony_core::Property;
-use testimony_engine::plan::isolation::ISOLATION;
-use testimony_engine::{Plan, PlanError, RunSpec};
+use testimony_engine::plan::ISOLATION;
+use testimony_engine::{Plan, PlanError};
 
 use crate::bundled::raft;
 use crate::third_party::{etcd, postgres, redis};
@@ -64,41 +64,32 @@ fn postgres_promises(mode: Option<&str>) -> Promises {
 /// # Errors
 /// If the target has no such isolation, or promises no level for it and the plan names none.
 pub fn settle_isolation(plan: &mut Plan) -> Result<(), PlanError> {
-    let mut spec = RunSpec::try_from(&*plan)?;
-    let Property::Isolation(named) = spec.property() else {
+    let Property::Isolation(named) = plan.property() else {
         return Ok(());
     };
-    let (isolation, promised) = match promises(&spec.target, spec.mode.as_deref()) {
-        Some(promises) => requested(&spec, promises).map(|(name, level)| (Some(name), level))?,
+    let (isolation, promised) = match promises(&plan.target, plan.mode.as_deref()) {
+        Some(promises) => requested(plan, promises).map(|(name, level)| (Some(name), level))?,
         // The guarantees of this system are unknown, so its requested isolation implies no level to
         // check.
-        None if spec.isolation().is_some() => (spec.isolation(), None),
+        None if plan.isolation.is_some() => (plan.isolation.as_deref(), None),
         None => (None, named),
     };
-    let level = if spec.names_its_level() {
-        named.or(promised)
-    } else {
-        promised
-    };
-    let level = level.ok_or_else(|| {
+    let level = plan.level.or(promised).ok_or_else(|| {
         PlanError::Isolation(format!(
             "no level follows from isolation `{}` for this target: name one with --level",
             isolation.unwrap_or_default()
         ))
     })?;
-    spec.set_isolation(isolation.map(str::to_owned), level);
-    *plan = spec.into_plan();
+    plan.isolation = isolation.map(str::to_owned);
+    plan.level = Some(level);
     Ok(())
 }
 
 /// The isolation that the plan requests, or the default, with its level. SQL's spelling,
 /// `REPEATABLE READ`, is accepted too.
-fn requested(
-    plan: &RunSpec,
-    promises: Promises,
-) -> Result<(&'static str, Option<Level>), PlanError> {
+fn requested(plan: &Plan, promises: Promises) -> Result<(&'static str, Option<Level>), PlanError> {
     let (default_isolation, _) = promises[0];
-    let word = plan.isolation().unwrap_or(default_isolation);
+    let word = plan.isolation.as_deref().unwrap_or(default_isolation);
     let name = word.to_ascii_lowercase().replace([' ', '_'], "-");
     let row = promises.iter().find(|(isolation, _)| *isolation == name);
     row.copied().ok_or_else(|| PlanError::Unknown {
@@ -114,18 +105,18 @@ fn requested(
 
 #[cfg(test)]
 mod tests {
-    use testimony_engine::Draft;
+    use testimony_engine::Scenario;
 
     use super::*;
 
-    fn draft(target: &str, settings: &str) -> Draft {
-        Draft::from_toml(&format!(
+    fn draft(target: &str, settings: &str) -> Scenario {
+        Scenario::from_toml(&format!(
             "seed = 1\ntarget = '{target}'\n[settings]\n{settings}"
         ))
         .unwrap()
     }
 
-    fn settled(draft: Draft) -> Result<Plan, PlanError> {
+    fn settled(draft: Scenario) -> Result<Plan, PlanError> {
         let mut plan = Plan::resolve(draft, &postgres::info())?;
         settle_isolation(&mut plan).map(|()| plan)
     }
@@ -133,8 +124,8 @@ mod tests {
     #[test]
     fn the_level_follows_the_isolation_even_over_a_stored_plan() {
         let plan = settled(draft("postgres", "isolation = 'REPEATABLE READ'")).unwrap();
-        assert_eq!(plan.level(), Some(StrongSnapshotIsolation));
-        let stored = Draft::from_toml(&plan.to_toml()).unwrap();
+        assert_eq!(plan.level, Some(StrongSnapshotIsolation));
+        let stored = Scenario::from_toml(&plan.to_toml()).unwrap();
         assert_eq!(settled(stored.clone()), Ok(plan));
         for (target, settings, level) in [
             ("postgres", "isolation = 'read-committed'", ReadCommitted),
@@ -142,7 +133,7 @@ mod tests {
             ("postgres:replica", "", ConsistentView),
         ] {
             let plan = settled(stored.clone().overlay(draft(target, settings)));
-            assert_eq!(plan.unwrap().level(), Some(level));
+            assert_eq!(plan.unwrap().level, Some(level));
         }
     }
 

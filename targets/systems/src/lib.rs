@@ -25,6 +25,5 @@ pub use registry::{
     hunt_promises, quick_failover, server_program, setting_choices, target, target_of, targets,
     unknown,
 };
-pub use scenario as own;
 pub use third_party::scaffold::installed;
 pub use third_party::{etcd, nats, postgres, redis, zookeeper};

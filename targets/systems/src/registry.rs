@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use testimony_engine::hunt::Promises;
-use testimony_engine::plan::isolation::ISOLATION;
+use testimony_engine::plan::ISOLATION;
 use testimony_engine::plan::{Choices, ServerProgram};
-use testimony_engine::{Plan, RunSpec, Target, TargetInfo};
+use testimony_engine::{Plan, Target, TargetInfo};
 
 use crate::bundled::{self, BundledTarget, openraft};
 use crate::error::TargetError;
@@ -186,11 +186,10 @@ pub fn hunt_promises(info: &TargetInfo) -> Promises {
 /// # Errors
 /// See [`target`].
 pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, TargetError> {
-    let spec = RunSpec::of(plan);
-    let mut settings = spec.target_settings();
+    let mut settings = plan.settings.clone();
     // Only PostgreSQL needs to be told the isolation. The other systems have just one.
     if plan.target == postgres::NAME
-        && let Some(isolation) = spec.isolation()
+        && let Some(isolation) = plan.isolation.as_deref()
     {
         settings.insert(ISOLATION.to_owned(), isolation.to_owned());
     }
@@ -200,7 +199,7 @@ pub fn target_of(plan: &Plan, program: PathBuf) -> Result<Arc<dyn Target>, Targe
         bug: plan.bug.clone(),
         settings,
     };
-    let chosen = spec.keys().server.program.as_deref().map(Path::new);
+    let chosen = plan.keys.server.program.as_deref().map(Path::new);
     build(&plan.target, options, &Demands::from_plan(plan), chosen)
 }
 
@@ -282,7 +281,7 @@ mod tests {
         for system in SYSTEMS {
             let info = (system.info)();
             let text = "seed = 1\nsettings.'option.a' = 'b'";
-            let mut draft = testimony_engine::Draft::from_toml(text).unwrap();
+            let mut draft = testimony_engine::Scenario::from_toml(text).unwrap();
             for (name, values) in system.choices {
                 assert!(setting_choices(&info).contains_key(*name));
                 draft

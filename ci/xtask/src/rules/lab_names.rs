@@ -17,7 +17,7 @@ const EXEMPT: [&str; 5] = [
     // The one `match` that starts a lab.
     "harness/cli/src/running/labs.rs",
     // Tables of a plan's file and pages of the manual are named after labs.
-    "harness/engine/src/plan/compat",
+    "harness/engine/src/plan/file.rs",
     "harness/engine/src/plan/keys",
     "harness/cli/src/commands/manual",
     // Compose files have a key `external`.
@@ -157,7 +157,7 @@ mod tests {
     #[test]
     fn accepts_a_choice_a_row_a_comment_and_a_test() {
         for code in [
-            "fn f() { Draft { lab: Some(LabKind::Sim.name().into()) } }",
+            "fn f() { Scenario { lab: Some(LabKind::Sim.name().into()) } }",
             "fn f() { plan.lab_kind().row().has_addresses }",
             r#"fn f() { event["process"] }"#,
             "/// \"sim\"\nfn f() {}",

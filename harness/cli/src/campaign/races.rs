@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use testimony_engine::plan::virtual_lab::CodeAddress;
-use testimony_engine::{Chance, CodeSample, PlanError, RunSpec};
+use testimony_engine::{Chance, CodeSample, Plan};
 
 /// The most instructions that a sample steps, which takes about ten seconds.
 pub(crate) const SAMPLE_STEPS: u64 = 400_000;
@@ -37,8 +37,8 @@ pub(crate) enum RaceEffort {
 impl RaceEffort {
     /// A race needs calls that overlap, so an even load always gets breakpoints. The thousands of
     /// calls of a backlog only fill a log. The other runs take turns.
-    pub(crate) fn choose(plan: &RunSpec) -> Self {
-        let keys = plan.keys();
+    pub(crate) fn choose(plan: &Plan) -> Self {
+        let keys = &plan.keys;
         if keys.calm_rate.is_none_or(|rate| rate >= plan.rate) {
             return RaceEffort::Breakpoints;
         }
@@ -54,7 +54,7 @@ impl RaceEffort {
 }
 
 /// The plan in which Go has one processor, unless the scenario gives that number.
-pub(crate) fn with_few_threads(plan: &RunSpec) -> RunSpec {
+pub(crate) fn with_few_threads(plan: &Plan) -> Plan {
     const VARIABLE: &str = "GOMAXPROCS";
 
     plan.with_virtual_lab(|settings| {
@@ -75,7 +75,7 @@ impl Candidates {
     }
 
     /// The plan with the breakpoints of the run that has this number.
-    pub(crate) fn deal(&self, plan: &RunSpec, number: u64) -> RunSpec {
+    pub(crate) fn deal(&self, plan: &Plan, number: u64) -> Plan {
         let mut deck = Vec::from_iter(&self.0);
         Chance::new(0, "breakpoints").shuffle(&mut deck);
         let seconds = (plan.warm_up + plan.time).as_secs();
@@ -106,13 +106,13 @@ fn to_index(number: u64) -> usize {
 }
 
 /// Whether a hunt may give this plan breakpoints: its lab has them, and its scenario lists none.
-pub(crate) fn may_deal(plan: &RunSpec) -> bool {
+pub(crate) fn may_deal(plan: &Plan) -> bool {
     plan.lab_kind().row().has_interleavings
         && plan.behaviours().holds_threads
-        && plan.virtual_lab().breakpoints.is_none()
+        && plan.virtual_lab.breakpoints.is_none()
 }
 
-pub(crate) fn with_breakpoints(plan: &RunSpec, breakpoints: Vec<CodeAddress>) -> RunSpec {
+pub(crate) fn with_breakpoints(plan: &Plan, breakpoints: Vec<CodeAddress>) -> Plan {
     plan.with_virtual_lab(|settings| {
         settings.breakpoints = (!breakpoints.is_empty()).then_some(breakpoints);
         settings.hit = None;
@@ -121,22 +121,20 @@ pub(crate) fn with_breakpoints(plan: &RunSpec, breakpoints: Vec<CodeAddress>) ->
 
 /// The plan in a form that suits a search without a hint: with drawn calls, and long enough to give
 /// the most breakpoints their turn. A few listed calls would meet only the first four.
-pub(crate) fn searching(mut plan: RunSpec) -> Result<RunSpec, PlanError> {
-    plan.change_keys(|keys| keys.calm_rate = None);
-    let is_shrunk = plan.keys().shrunk;
-    let mut plan = plan.into_plan();
+pub(crate) fn searching(mut plan: Plan) -> Plan {
+    plan.keys.calm_rate = None;
     plan.script = None;
-    if is_shrunk {
+    if plan.keys.shrunk {
         plan.clients = plan.clients.max(SEARCH_CLIENTS);
         plan.rate = plan.rate.max(SEARCH_RATE);
     }
     let length = Duration::from_secs(BREAKPOINTS_MAX / BREAKPOINTS_PER_SECOND);
     plan.time = plan.time.max(length.saturating_sub(plan.warm_up));
-    plan.try_into()
+    plan
 }
 
 /// The plan of a run that takes a sample, and holds no thread.
-pub(crate) fn sampling(plan: &RunSpec, steps: u64, time: Option<Duration>) -> RunSpec {
+pub(crate) fn sampling(plan: &Plan, steps: u64, time: Option<Duration>) -> Plan {
     plan.with_virtual_lab(|settings| {
         settings.breakpoints = None;
         settings.hit = None;

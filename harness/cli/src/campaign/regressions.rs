@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_report::counted;
 use testimony_sim::Simulator;
 
@@ -50,7 +50,7 @@ pub(crate) fn files() -> Vec<PathBuf> {
 /// How a command tries the regressions.
 pub(crate) struct Regressions<'a> {
     /// One of the command's own plans. Only the regressions of its system are tried.
-    pub(crate) usual: &'a RunSpec,
+    pub(crate) usual: &'a Plan,
     /// The command's scenario, if it has one.
     pub(crate) scenario: Option<&'a Path>,
     pub(crate) overrides: &'a Overrides,
@@ -151,9 +151,9 @@ impl Regressions<'_> {
 
     /// Says how the command's scenario has changed which system it names, if `stored` was made from
     /// it. The command still owes that regression, while an option may well name another system.
-    fn renaming_since(&self, stored: &RunSpec) -> Option<String> {
-        let then = stored.keys().origin.as_ref()?;
-        let now = self.usual.keys().origin.as_ref()?;
+    fn renaming_since(&self, stored: &Plan) -> Option<String> {
+        let then = stored.keys.origin.as_ref()?;
+        let now = self.usual.keys.origin.as_ref()?;
         if then.scenario != now.scenario {
             return None;
         }
@@ -165,7 +165,7 @@ impl Regressions<'_> {
         ))
     }
 
-    fn repetition<'p>(&'p self, plan: &'p RunSpec, needs: RunsWith) -> Repetition<'p> {
+    fn repetition<'p>(&'p self, plan: &'p Plan, needs: RunsWith) -> Repetition<'p> {
         Repetition {
             grace: Duration::ZERO,
             plan,
@@ -208,7 +208,7 @@ impl Regressions<'_> {
     }
 
     /// The plan with the system of today's scenario. `None` if the command tests another system.
-    fn plan_for_today(&self, stored: RunSpec) -> Result<Option<Today>, Failure> {
+    fn plan_for_today(&self, stored: Plan) -> Result<Option<Today>, Failure> {
         #[cfg(feature = "cli")]
         if self.scenario.is_some() && stored.system_name() == self.usual.system_name() {
             let today = TodaysPlan::load(&stored, self.scenario)?;
@@ -231,7 +231,7 @@ impl Regressions<'_> {
 /// A regression's plan as it runs now, and what the user is told of the difference. A Rust test has
 /// no scenario, and so lacks the type that reads one.
 struct Today {
-    plan: RunSpec,
+    plan: Plan,
     remarks: Vec<String>,
     warning: Option<String>,
 }
@@ -249,7 +249,7 @@ fn as_extra_run(run: &DecidedRun) -> RunResult {
 }
 
 /// Whether two plans test the same system, in the same mode and with the same planted bug.
-pub(crate) fn is_same_system(plan: &RunSpec, other: &RunSpec) -> bool {
+pub(crate) fn is_same_system(plan: &Plan, other: &Plan) -> bool {
     (&plan.target, &plan.mode, &plan.bug, &plan.external)
         == (&other.target, &other.mode, &other.bug, &other.external)
         && plan.system_name() == other.system_name()

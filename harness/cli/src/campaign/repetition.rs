@@ -15,7 +15,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use testimony_engine::finding::FindingKind;
 use testimony_engine::proof::{Blame, Proof};
-use testimony_engine::{RunSpec, Shortcoming};
+use testimony_engine::{Plan, Shortcoming};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
@@ -55,7 +55,7 @@ const UNSHRUNK_PASSES_MAX: [u64; 2] = [2, 10];
 
 /// A plan that is to be repeated.
 pub(crate) struct Repetition<'a> {
-    pub(crate) plan: &'a RunSpec,
+    pub(crate) plan: &'a Plan,
     /// The signature of the finding; `None` if every finding counts.
     pub(crate) finding: Option<&'a str>,
     /// The original run. Its saved copy of the project's files is used if they are missing here.
@@ -242,9 +242,9 @@ impl Repetition<'_> {
         id: RunId,
         goal: Goal,
         race_search: &RaceSearch,
-        perform: &dyn Fn(RunSpec) -> Result<RunResult, Failure>,
+        perform: &dyn Fn(Plan) -> Result<RunResult, Failure>,
     ) -> Result<RunResult, Failure> {
-        let plan = self.plan_of(id.seed)?;
+        let plan = self.plan_of(id.seed);
         let mut run = if let (Goal::Rate(_), Some(finding)) = (goal, self.finding) {
             race_search.run_with_fresh_breakpoints(plan, id.seed, &|plan| {
                 brief_ending::perform(plan, finding, perform)
@@ -258,15 +258,15 @@ impl Repetition<'_> {
     }
 
     /// The plan of the run with this number.
-    fn plan_of(&self, number: u64) -> Result<RunSpec, Failure> {
-        let mut plan = interleaved(self.plan, number).into_plan();
+    fn plan_of(&self, number: u64) -> Plan {
+        let mut plan = interleaved(self.plan, number);
         plan.seed = plan.seed.wrapping_add(number);
         if let Some(end) = self.early_end
             && !number.is_multiple_of(WHOLE_RUNS_APART)
         {
             plan = plan.until(end);
         }
-        Ok(plan.try_into()?)
+        plan
     }
 
     fn sweep(&self) -> Result<Sweep, Failure> {
@@ -509,9 +509,9 @@ fn discard(run: &RunResult) -> Result<(), Failure> {
 }
 
 /// The plan in another order of threads, if its lab decides that order.
-pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> RunSpec {
+pub(crate) fn interleaved(plan: &Plan, more: u64) -> Plan {
     if plan.lab_kind().row().has_interleavings {
-        plan.interleaved(plan.virtual_lab().interleaving.wrapping_add(more))
+        plan.interleaved(plan.virtual_lab.interleaving.wrapping_add(more))
     } else {
         plan.clone()
     }
@@ -520,7 +520,7 @@ pub(crate) fn interleaved(plan: &RunSpec, more: u64) -> RunSpec {
 #[cfg(test)]
 #[cfg(feature = "cli")]
 mod tests {
-    use testimony_engine::{Draft, Plan};
+    use testimony_engine::{Plan, Scenario};
 
     use super::*;
 
@@ -549,10 +549,10 @@ mod tests {
 
     /// Whether a repetition with this goal stops after these results.
     fn ends_repetition(results: &Results, goal: Goal) -> bool {
-        let draft = Draft::from_toml("seed = 1").unwrap();
+        let draft = Scenario::from_toml("seed = 1").unwrap();
         let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
         let repetition = Repetition {
-            plan: &RunSpec::of(&plan),
+            plan: &plan,
             finding: None,
             earlier: None,
             early_end: None,

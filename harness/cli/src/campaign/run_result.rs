@@ -9,7 +9,7 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::{Debt, Length, Served, failover_in};
 use testimony_engine::proof::{FailoverRecord, Unchecked};
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{CodeSample, NodeName, Recovery, RunSpec, RunSummary};
+use testimony_engine::{CodeSample, NodeName, Plan, Recovery, RunSummary};
 use testimony_report::{HarmKind, Report, RunFacts, RunOutcome, Violation, counted};
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
@@ -101,7 +101,7 @@ pub(crate) struct RunResult {
     pub(crate) rendered: Option<RenderedRun>,
     /// The run's plan. `None` if no valid plan could be drawn from the seed.
     #[serde(skip)]
-    pub(crate) plan: Option<RunSpec>,
+    pub(crate) plan: Option<Plan>,
     /// The different lines that the nodes of a run in memory have logged.
     #[serde(skip)]
     pub(crate) log: BTreeSet<String>,
@@ -346,7 +346,7 @@ impl RunResult {
     pub(crate) fn simulated(
         simulator: Simulator,
         id: RunId,
-        plan: RunSpec,
+        plan: Plan,
         limits: &Limits,
         measures_failover: bool,
     ) -> Self {
@@ -382,7 +382,7 @@ impl RunResult {
     }
 
     /// Checks a simulated run for violations, and stores the verdict.
-    fn judge_simulation(&mut self, plan: &RunSpec, run: SimRun, limits: &Limits) {
+    fn judge_simulation(&mut self, plan: &Plan, run: SimRun, limits: &Limits) {
         let skipped_checks = run.ending.observations.unchecked.clone();
         let unreached = run.unreached.iter().map(ToString::to_string).collect();
         let verdict = simulation::judge(plan, run, limits);
@@ -497,7 +497,7 @@ impl RunResult {
 }
 
 /// Whether a recorded run probed the nodes although its plan lists every call.
-fn has_unlisted_probes(plan: &RunSpec, report: &Report<'_>) -> bool {
+fn has_unlisted_probes(plan: &Plan, report: &Report<'_>) -> bool {
     let Some(run) = &report.run else {
         return false;
     };

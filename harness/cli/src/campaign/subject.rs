@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{fmt, fs};
 
 use serde::{Deserialize, Serialize};
-use testimony_engine::{LabKind, RunSpec, quoted};
+use testimony_engine::{LabKind, Plan, quoted};
 use xxhash_rust::xxh64::xxh64;
 
 use crate::campaign::account::cause::Found;
@@ -95,7 +95,7 @@ impl Method {
 impl Subject {
     /// Describes the campaign that this process's command line asks for. `plan` is the plan of any
     /// of its runs.
-    pub(crate) fn here(variety: Variety, plan: &RunSpec, scenario: Option<&Path>) -> Self {
+    pub(crate) fn here(variety: Variety, plan: &Plan, scenario: Option<&Path>) -> Self {
         let method = match variety {
             Variety::Seeds => Method::Run,
             Variety::Drawn => Method::Hunt,

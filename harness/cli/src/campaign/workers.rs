@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
-use testimony_engine::{LabKind, NodeSource, Plan, RunSpec};
+use testimony_engine::{LabKind, NodeSource, Plan};
 
 use crate::campaign::run_result::RunResult;
 use crate::campaign::schedule::RunId;
@@ -165,7 +165,7 @@ impl<'a> Workers<'a> {
     ///
     /// # Errors
     /// On a usage error, which every other run would hit too.
-    pub(crate) fn perform(&self, id: RunId, plan: RunSpec) -> Result<RunResult, Failure> {
+    pub(crate) fn perform(&self, id: RunId, plan: Plan) -> Result<RunResult, Failure> {
         self.perform_until(id, plan, &|| StopRequest::None)
     }
 
@@ -175,7 +175,7 @@ impl<'a> Workers<'a> {
     pub(crate) fn perform_until(
         &self,
         id: RunId,
-        plan: RunSpec,
+        plan: Plan,
         stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
         #[cfg(feature = "cli")]
@@ -208,7 +208,7 @@ impl<'a> Workers<'a> {
     fn delegate(
         &self,
         id: RunId,
-        plan: &RunSpec,
+        plan: &Plan,
         job: usize,
         stop_request: &dyn Fn() -> StopRequest,
     ) -> Result<RunResult, Failure> {
@@ -244,7 +244,7 @@ impl<'a> Workers<'a> {
         Ok(result)
     }
 
-    fn order(&self, id: RunId, plan: &RunSpec, job: usize) -> WorkOrder {
+    fn order(&self, id: RunId, plan: &Plan, job: usize) -> WorkOrder {
         let runner = self.runner();
         WorkOrder {
             id,
@@ -326,7 +326,7 @@ fn result_of_broken_run(id: RunId, failure: Failure) -> Result<RunResult, Failur
 fn perform_here(
     runner: &mut Runner<'_>,
     id: RunId,
-    plan: &RunSpec,
+    plan: &Plan,
     earlier: Option<&RunFolder>,
 ) -> Result<RunResult, Failure> {
     let decided = match earlier {
@@ -342,7 +342,7 @@ fn perform_here(
 pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
     let order = serde_json::from_slice(&fs::read(folder.join(ORDER))?);
     let order: WorkOrder = order.context(ORDER).map_err(Failure::Broken)?;
-    let plan = RunSpec::try_from(Plan::from_toml(&order.plan)?)?;
+    let plan = Plan::from_toml(&order.plan)?;
     if plan.lab_kind().row().has_addresses && !inside {
         let mut folders = vec![order.runs.out().to_owned()];
         folders.extend(order.earlier);

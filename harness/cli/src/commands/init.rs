@@ -230,20 +230,24 @@ fn scenario(kind: InitKind) -> String {
 
 #[cfg(test)]
 mod tests {
-    use testimony_engine::{Draft, Plan, TargetInfo};
+    use testimony_engine::{Plan, Scenario, TargetInfo};
     use testimony_systems::scenario;
 
     use super::*;
 
-    fn seeded(text: &str) -> Draft {
-        Draft {
+    fn seeded(text: &str) -> Scenario {
+        Scenario {
             seed: Some(7),
-            ..Draft::from_toml(text).unwrap()
+            ..Scenario::from_toml(text).unwrap()
         }
     }
 
-    fn own_info(draft: &Draft) -> TargetInfo {
-        scenario::info_in(&draft.description().unwrap(), draft.external.as_ref(), None)
+    fn own_info(draft: &Scenario) -> TargetInfo {
+        scenario::info_in(
+            draft.system.as_ref().unwrap(),
+            draft.external.as_ref(),
+            None,
+        )
     }
 
     /// The template with its commented-out settings enabled.
@@ -278,7 +282,7 @@ mod tests {
 
     #[test]
     fn what_is_commented_out_can_be_used() {
-        Draft::from_toml(&uncommented(RAFT)).unwrap();
+        Scenario::from_toml(&uncommented(RAFT)).unwrap();
         let own = uncommented(&scenario(InitKind::Own));
         let external = uncommented(&scenario(InitKind::External));
         for text in [own, external, uncommented(&scenario(InitKind::Client))] {
@@ -324,7 +328,7 @@ mod tests {
                 ""
             };
             let whole = [before, sample, after].concat();
-            Draft::from_toml(&whole).unwrap_or_else(|error| panic!("{error}\n{whole}"));
+            Scenario::from_toml(&whole).unwrap_or_else(|error| panic!("{error}\n{whole}"));
         }
     }
 }

@@ -7,10 +7,8 @@ use std::time::Duration;
 use anyhow::Context;
 use clap::{Args, FromArgMatches};
 use testimony_engine::plan::FIRST_NODE;
-use testimony_engine::plan::isolation::LEVEL;
-use testimony_engine::plan::promise::PROMISE;
 use testimony_engine::{
-    Draft, FaultKind, Mix, NemesisDraft, SpanRange, WorkloadDraft, WorkloadKind,
+    FaultKind, Mix, NemesisDraft, Scenario, SpanRange, WorkloadDraft, WorkloadKind,
 };
 use testimony_lab::maelstrom;
 use testimony_report::RunOutcome;
@@ -95,10 +93,10 @@ fn rate(arguments: &MaelstromTest) -> u32 {
 }
 
 /// Translates Maelstrom's command-line options into a test configuration.
-fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
+fn draft(arguments: &MaelstromTest) -> Result<Scenario, Failure> {
     let numbers = node_numbers(arguments);
     let nodes = numbers.end - numbers.start;
-    let mut draft = Draft {
+    let mut draft = Scenario {
         program: Some(node_command(arguments)?),
         lab: maelstrom::info().labs.pop(),
         nodes: Some(nodes),
@@ -109,19 +107,19 @@ fn draft(arguments: &MaelstromTest) -> Result<Draft, Failure> {
         warm_up: Some(Duration::from_millis(1)),
         time: Some(arguments.time_limit),
         call_timeout: Some(call_timeout(arguments)),
+        promise: promise(arguments),
         settings: settings(arguments),
         workload: Some(workload(arguments)),
         nemesis: Some(nemesis(arguments, nodes)),
-        ..Draft::default()
+        ..Scenario::default()
     };
 
     let has_transactions = arguments.workload.is_transactional();
-    draft
-        .change_keys(|keys| {
-            keys.require_availability = arguments.availability;
-            keys.max_txn_length = has_transactions.then_some(arguments.max_txn_length);
-        })
-        .map_err(Failure::usage)?;
+    draft.keys.require_availability = arguments.availability;
+    draft.keys.max_txn_length = has_transactions.then_some(arguments.max_txn_length);
+    if has_transactions {
+        draft.level = arguments.consistency_models.map(|level| level.to_string());
+    }
     Ok(draft)
 }
 
@@ -173,32 +171,23 @@ fn workload(arguments: &MaelstromTest) -> WorkloadDraft {
     }
 }
 
-fn settings(arguments: &MaelstromTest) -> BTreeMap<String, String> {
+fn promise(arguments: &MaelstromTest) -> Option<String> {
     use WorkloadKind::{Broadcast, GCounter, GSet, PnCounter, Stream};
-    let promise = match arguments.workload {
+    match arguments.workload {
         Broadcast | GSet | GCounter | PnCounter => Some(format!("eventual {QUIET_TIME}")),
         Stream => Some(format!("stream {QUIET_TIME}")),
         _ => None,
-    };
-    let level = if arguments.workload.is_transactional() {
-        arguments.consistency_models
-    } else {
-        None
-    };
-    let settings = [
-        ("latency", Some(format!("{}ms", arguments.latency))),
-        ("latency-dist", Some(arguments.latency_dist.clone())),
-        ("topology", Some(arguments.topology.clone())),
-        (
-            FIRST_NODE,
-            Some(format!("n{}", node_numbers(arguments).start)),
-        ),
-        (PROMISE, promise),
-        (LEVEL, level.map(|level| level.to_string())),
-    ];
-    let given = settings.into_iter();
-    let given = given.filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    given.collect()
+    }
+}
+
+fn settings(arguments: &MaelstromTest) -> BTreeMap<String, String> {
+    let first_node = format!("n{}", node_numbers(arguments).start);
+    BTreeMap::from([
+        ("latency".to_owned(), format!("{}ms", arguments.latency)),
+        ("latency-dist".to_owned(), arguments.latency_dist.clone()),
+        ("topology".to_owned(), arguments.topology.clone()),
+        (FIRST_NODE.to_owned(), first_node),
+    ])
 }
 
 /// The partitions of Jepsen's nemesis package that fit the cluster. A short run gets shorter ones,

@@ -318,7 +318,7 @@ pub(crate) fn man(arguments: &ManArguments) -> Result<RunOutcome, Failure> {
 #[cfg(test)]
 mod tests {
     use clap::Parser;
-    use testimony_engine::Draft;
+    use testimony_engine::Scenario;
 
     use super::*;
 
@@ -405,7 +405,7 @@ mod tests {
         for (path, text) in all_pages().filter(|(path, _)| !others.contains(&stem(path))) {
             for rest in text.split("```toml\n").skip(1) {
                 let (sample, _) = rest.split_once("```").unwrap();
-                Draft::from_toml(sample).unwrap_or_else(|error| panic!("{path}: {error}"));
+                Scenario::from_toml(sample).unwrap_or_else(|error| panic!("{path}: {error}"));
             }
         }
     }

@@ -91,7 +91,7 @@ impl Contents {
 
         let private = PrivateCopies::find(&folder, &plan);
         let mut withheld = Vec::new();
-        for (relative, hash) in plan.virtual_lab().ran.iter().flat_map(files_of_project) {
+        for (relative, hash) in plan.virtual_lab.ran.iter().flat_map(files_of_project) {
             if hash == NO_HASH {
                 withheld.push(Path::new(CARRIED).join(up_to_hidden(relative)));
             }
@@ -309,7 +309,7 @@ fn hash(path: &Path) -> io::Result<u64> {
 
 #[cfg(test)]
 mod tests {
-    use testimony_engine::{Draft, Plan};
+    use testimony_engine::{Plan, Scenario};
 
     use super::*;
 
@@ -325,7 +325,7 @@ mod tests {
             fs::write(run.join(name), name).unwrap();
         }
         let info = testimony_systems::targets().remove(0);
-        let draft = Draft::from_toml("seed = 1").unwrap();
+        let draft = Scenario::from_toml("seed = 1").unwrap();
         let plan = Plan::resolve(draft, &info).unwrap();
         fs::write(run.join("plan.toml"), plan.to_toml()).unwrap();
         std::os::unix::fs::symlink(".env", run.join("project/link")).unwrap();

@@ -20,8 +20,7 @@ use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
 use testimony_engine::proof::{BreakOff, EndRecord};
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
-    DeclaredExit, InjectionRecord, Moment, NodeName, Plan, RunSpec, RunSummary, StatusSample,
-    ThreadHold,
+    DeclaredExit, InjectionRecord, Moment, NodeName, Plan, RunSummary, StatusSample, ThreadHold,
 };
 use testimony_report::StoppedEarly;
 use testimony_sim::{self as sim, Costs};
@@ -111,7 +110,7 @@ pub(crate) struct Unsaved {
 
 impl RunEnd {
     /// The findings of a simulated run from before 0.1.2, which stored no list of them.
-    fn findings_of_older_simulation(&self, plan: &RunSpec) -> Vec<Finding> {
+    fn findings_of_older_simulation(&self, plan: &Plan) -> Vec<Finding> {
         if self.silence_is_excused {
             return Vec::new();
         }
@@ -125,7 +124,7 @@ impl RunEnd {
         }
         if let Recovery::NotRecovered { silent } = &self.summary.recovery
             && let Some(costs) = &self.costs
-            && plan.keys().findings.stall
+            && plan.keys.findings.stall
         {
             let silent = silent.iter().map(|name| NodeName::new(name)).collect();
             findings.push(Finding::of_silence(costs.length, silent, plan.recovery));
@@ -145,7 +144,7 @@ impl RunEnd {
 /// The contents of a run's folder, except for the history.
 #[derive(Debug)]
 pub(crate) struct RunArtifacts {
-    pub(crate) plan: RunSpec,
+    pub(crate) plan: Plan,
     pub(crate) run_end: RunEnd,
     pub(crate) injections: Vec<InjectionRecord>,
     pub(crate) exits: Vec<DeclaredExit>,
@@ -295,12 +294,12 @@ impl RunFolder {
         })
     }
 
-    pub(crate) fn plan(&self) -> anyhow::Result<RunSpec> {
+    pub(crate) fn plan(&self) -> anyhow::Result<Plan> {
         self.plan_in("plan.toml")
     }
 
     /// The plan from before shrinking. `None` if the run is not shrunk, or older than 0.1.6.
-    pub(crate) fn unshrunk_plan(&self) -> Result<Option<RunSpec>, Failure> {
+    pub(crate) fn unshrunk_plan(&self) -> Result<Option<Plan>, Failure> {
         if !self.file(UNSHRUNK).exists() {
             return Ok(None);
         }
@@ -309,11 +308,9 @@ impl RunFolder {
         plan.map(Some).map_err(Failure::usage)
     }
 
-    fn plan_in(&self, name: &'static str) -> anyhow::Result<RunSpec> {
+    fn plan_in(&self, name: &'static str) -> anyhow::Result<Plan> {
         let text = fs::read_to_string(self.file(name)).context(name)?;
-        Plan::from_toml(&text)
-            .and_then(RunSpec::try_from)
-            .map_err(|error| placed(error, name, &text))
+        Plan::from_toml(&text).map_err(|error| placed(error, name, &text))
     }
 
     /// What the run's triggers saw and did, if it had any and came to its end.
@@ -428,7 +425,7 @@ impl RunFolder {
         let Ok(plan) = self.plan() else {
             return false;
         };
-        let is_repeat = !plan.keys().findings.recurred.is_empty();
+        let is_repeat = !plan.keys.findings.recurred.is_empty();
         (is_repeat || self.findings().is_ok_and(is_found))
             && !self.file("counterexample.jsonl").exists()
             && plan.external.is_none()

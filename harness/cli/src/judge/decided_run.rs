@@ -14,8 +14,7 @@ use testimony_engine::finding::own::Assertions;
 use testimony_engine::hunt::Served;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
-    CodeSample, DeclaredExit, LabKind, Moment, NodeSource, Plan, RunSpec, RunSummary, Stretch,
-    story,
+    CodeSample, DeclaredExit, LabKind, Moment, NodeSource, Plan, RunSummary, Stretch, story,
 };
 use testimony_report::text::Layout;
 use testimony_report::{Decision, RunFacts, decide};
@@ -344,7 +343,7 @@ impl DecidedRun {
 
     /// Completes a run of the virtual lab. Takes the `plan` that has the run's fingerprint, and
     /// writes the story from the history, the recorded messages and the nodes' rare log lines.
-    pub(crate) fn complete(&mut self, plan: RunSpec) -> Result<(), Failure> {
+    pub(crate) fn complete(&mut self, plan: Plan) -> Result<(), Failure> {
         self.recall_all()?;
         let artifacts = &mut self.artifacts;
         let events = &self.judged.file.recording.events;
@@ -367,7 +366,7 @@ impl DecidedRun {
         Ok(())
     }
 
-    pub(crate) fn plan(&self) -> &RunSpec {
+    pub(crate) fn plan(&self) -> &Plan {
         &self.artifacts.plan
     }
 
@@ -395,7 +394,7 @@ impl DecidedRun {
             return format!("{REPLAY}={folder} cargo test");
         }
         let needs_luck = outcome == RunOutcome::Violation && !is_simulated(plan);
-        let command = match plan.virtual_lab().ran.clone() {
+        let command = match plan.virtual_lab.ran.clone() {
             Some(stamp) if needs_luck && !stamp.is_repeatable() => {
                 format!("testimony replay {folder} --interleavings 0..200")
             }
@@ -512,7 +511,7 @@ pub(crate) fn as_recorded(plan: &Plan) -> Reading {
     Reading {
         model: Some(plan.model().name().to_owned()),
         format: Some("jsonl".to_owned()),
-        promised: plan.promise(),
+        promised: plan.weaker_promise(),
         ..Reading::default()
     }
 }
@@ -535,12 +534,12 @@ fn read_json<T: serde::de::DeserializeOwned>(folder: &RunFolder, name: &str) -> 
     serde_json::from_slice(&fs::read(folder.file(name)).ok()?).ok()
 }
 
-fn is_simulated(plan: &RunSpec) -> bool {
+fn is_simulated(plan: &Plan) -> bool {
     plan.lab_kind().is_simulated()
 }
 
 /// Whether every run of this plan writes exactly the same files.
-fn has_fixed_bytes(plan: &RunSpec) -> bool {
+fn has_fixed_bytes(plan: &Plan) -> bool {
     plan.lab_kind().row().repeatable
 }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use testimony_engine::finding::own::Assertions;
-use testimony_engine::{InjectionRecord, RunSpec};
+use testimony_engine::{InjectionRecord, Plan};
 use testimony_report::own_fault_name;
 
 /// The coverage of one run, or of all runs of a shard or a campaign.
@@ -24,7 +24,7 @@ pub(crate) struct OwnCoverage {
 
 impl OwnCoverage {
     pub(super) fn of(
-        plan: &RunSpec,
+        plan: &Plan,
         injections: &[InjectionRecord],
         assertions: Option<Assertions>,
     ) -> Self {
@@ -40,7 +40,7 @@ impl OwnCoverage {
             untried: names.filter(|name| !faults.contains_key(name)).collect(),
             has_sdk: assertions.is_some(),
             assertions: assertions.unwrap_or_default(),
-            requires_assertions: plan.keys().findings.require_assertions,
+            requires_assertions: plan.keys.findings.require_assertions,
             faults,
         }
     }

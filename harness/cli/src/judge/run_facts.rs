@@ -1,6 +1,6 @@
 //! Collects what is known of a run, for its decision and for its report.
 
-use testimony_engine::{Nanos, RunSpec};
+use testimony_engine::{Nanos, Plan};
 use testimony_report::{Decision, Evidence, RunFacts, counted};
 use testimony_sim::Costs;
 
@@ -10,7 +10,7 @@ use crate::files::run_folder::RunEnd;
 /// Collects the inputs for deciding a run's outcome that exist both for runs in memory and for runs
 /// in a folder.
 pub(super) fn evidence<'a>(
-    plan: &'a RunSpec,
+    plan: &'a Plan,
     end: &'a RunEnd,
     judged: &'a JudgedHistory,
 ) -> Evidence<'a> {
@@ -31,8 +31,8 @@ pub(super) fn evidence<'a>(
 }
 
 /// The facts that the report of every run has.
-pub(super) fn of<'a>(plan: &'a RunSpec, end: &'a RunEnd, decision: &'a Decision) -> RunFacts<'a> {
-    let mut run = RunFacts::of(plan, &end.summary).decided(decision);
+pub(super) fn of<'a>(plan: &'a Plan, end: &'a RunEnd, decision: &'a Decision) -> RunFacts<'a> {
+    let mut run = RunFacts::new(plan, &end.summary).decided(decision);
     run.deaths = &end.why_broken;
     run.ending = end.ending.as_ref();
     run.stopped_early = end.stopped_early.as_ref();
@@ -40,7 +40,7 @@ pub(super) fn of<'a>(plan: &'a RunSpec, end: &'a RunEnd, decision: &'a Decision)
     run
 }
 
-fn costs(costs: &Costs, plan: &RunSpec, end: &RunEnd) -> String {
+fn costs(costs: &Costs, plan: &Plan, end: &RunEnd) -> String {
     let completed = end.summary.completed().max(1);
     let tenths = |number: u64, of: u64| {
         let tenths = number * 10 / of;

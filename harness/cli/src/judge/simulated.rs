@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use super::decided_run::proofs::Proofs;
 use testimony_engine::InjectionRecord;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_history::{Event, Property};
 use testimony_report::decide;
 use testimony_report::{Decision, HarmKind, Report, RunOutcome, Violation};
@@ -58,20 +58,20 @@ impl Assessed {
 }
 
 /// The events of a run that has no folder.
-pub(crate) fn events(plan: &RunSpec, run: &Simulated) -> Option<Vec<Event>> {
+pub(crate) fn events(plan: &Plan, run: &Simulated) -> Option<Vec<Event>> {
     let mut file = history_of(plan, run)?;
     file.recall_all().ok()?;
     Some(file.recording.events)
 }
 
-fn history_of(plan: &RunSpec, run: &Simulated) -> Option<HistoryFile> {
+fn history_of(plan: &Plan, run: &Simulated) -> Option<HistoryFile> {
     let source = Source::of_bytes(run.history.clone());
     HistoryFile::read_lines(String::new(), source, &as_recorded(plan)).ok()
 }
 
 /// The kind of damage, such as a lost write, that this run's report would name. Finding it takes
 /// longer than the verdict.
-pub(crate) fn harm(plan: &RunSpec, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
+pub(crate) fn harm(plan: &Plan, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
     let limits = limits.for_fixed_bytes();
     let injections = injections(run);
     let judged = JudgedHistory::judge_recorded(history_of(plan, run)?, &limits).ok()?;
@@ -92,7 +92,7 @@ pub(crate) fn injections(run: &Simulated) -> Vec<InjectionRecord> {
 /// Decides whether a simulated test run has passed, and summarises its failures. No time limit
 /// applies, so the result is the same on every machine.
 pub(crate) fn judge(
-    plan: &RunSpec,
+    plan: &Plan,
     history: Vec<u8>,
     end: &RunEnd,
     injections: &[InjectionRecord],
@@ -115,7 +115,7 @@ pub(crate) fn judge(
 
 /// Parses a run's history and checks it, ignoring the anomalies that its scenario excuses.
 fn parse_and_check(
-    plan: &RunSpec,
+    plan: &Plan,
     history: Vec<u8>,
     end: &RunEnd,
     injections: &[InjectionRecord],

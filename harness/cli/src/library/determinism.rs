@@ -6,7 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::anyhow;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_sim::SimOptions;
 
 use super::ambient::{self, replacements};
@@ -31,7 +31,7 @@ struct Difference {
 }
 
 /// Fails if two runs of `plan` differ, because no finding could then be replayed.
-pub(super) fn ensure(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<(), Failure> {
+pub(super) fn ensure(protocol: Protocol, plan: &Plan, out: &Path) -> Result<(), Failure> {
     if simulation::repeats(protocol.simulator, plan)? {
         return Ok(());
     }
@@ -44,7 +44,7 @@ pub(super) fn ensure(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<(
 
 /// The message for a plan whose runs have differed. It makes further runs to find the place, and
 /// keeps their traces in a new folder in `out`.
-pub(super) fn explain(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<String, Failure> {
+pub(super) fn explain(protocol: Protocol, plan: &Plan, out: &Path) -> Result<String, Failure> {
     let folder = RunFolder::make(out, plan)?;
     let paths = ["trace-1.txt", "trace-2.txt"].map(|name| folder.path().join(name));
     write_trace(protocol, plan, &paths[0])?;
@@ -79,7 +79,7 @@ pub(super) fn explain(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<
     ))
 }
 
-fn write_trace(protocol: Protocol, plan: &RunSpec, path: &Path) -> io::Result<()> {
+fn write_trace(protocol: Protocol, plan: &Plan, path: &Path) -> io::Result<()> {
     let trace = Trace::create(path)?;
     protocol.watchdog.trace_next_run(Arc::clone(&trace));
     // Ignore an error, since the trace has all that led to it.

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_sim::{SimError, SimOptions};
 
 use super::ambient::{self, replacements};
@@ -16,7 +16,7 @@ use crate::shell::failure::Failure;
 
 /// Makes the run of `plan` again, and keeps its trace in a new folder in `out`. Returns the lines
 /// that follow the error.
-pub(super) fn record(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<String, Failure> {
+pub(super) fn record(protocol: Protocol, plan: &Plan, out: &Path) -> Result<String, Failure> {
     let folder = RunFolder::make(out, plan)?;
     let path = folder.path().join("trace.txt");
     let trace = Trace::create(&path)?;

@@ -1,13 +1,15 @@
 //! Describes a user's protocol as a target.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_consensus::replica::{Output, Role, Setup};
 use testimony_consensus::{NodeId, Replica};
-use testimony_engine::{Draft, FaultKind, LabKind, Nanos, NemesisDraft, TargetInfo, WorkloadKind};
+use testimony_engine::{
+    FaultKind, LabKind, Nanos, NemesisDraft, Scenario, TargetInfo, WorkloadKind,
+};
 use testimony_history::Model;
 use testimony_sim::{Activity, NodeActivity, Observer, Simulator};
 
@@ -59,7 +61,7 @@ impl Protocol {
 
     /// The models of the workloads that this protocol supports. It selects the protocol's own
     /// workload if there is one, and refuses an unsupported one.
-    fn models(self, draft: &mut Draft, name: &str) -> Result<Vec<Model>, Failure> {
+    fn models(self, draft: &mut Scenario, name: &str) -> Result<Vec<Model>, Failure> {
         let named = draft.workload.as_ref().and_then(|workload| workload.name);
         let mut models = vec![
             Model::Kv,
@@ -86,10 +88,9 @@ impl Protocol {
     }
 
     /// Parses the test's scenario, and describes the user's protocol as the system that it tests.
-    pub(super) fn target(self, options: &Options) -> Result<(Draft, TargetInfo), Failure> {
+    pub(super) fn target(self, options: &Options) -> Result<(Scenario, TargetInfo), Failure> {
         let mut draft = parse_scenario(&options.scenario)?;
-        let settings = own_settings(&draft, &options.scenario)?;
-        let leaderless = self.is_leaderless(&draft, &settings);
+        let leaderless = self.is_leaderless(&draft);
 
         let info = TargetInfo {
             name: Simulator::OWN_TARGET.to_owned(),
@@ -99,25 +100,23 @@ impl Protocol {
             models: self.models(&mut draft, &options.name)?,
             faults: faults(leaderless, &options.faults)?,
             beyond: FaultKind::known().collect(),
-            settings,
+            settings: draft.settings.clone(),
             ..TargetInfo::default()
         };
 
         draft.target = Some(info.name.clone());
-        draft.change_keys(|keys| {
-            keys.name = Some(options.name.clone());
-            keys.sim.fresh_seeds = true;
-        })?;
+        draft.keys.name = Some(options.name.clone());
+        draft.keys.sim.fresh_seeds = true;
         Ok((draft, info))
     }
 
     /// Finds out whether the protocol works without a leader, from the role in which a node starts.
-    fn is_leaderless(self, draft: &Draft, settings: &BTreeMap<String, String>) -> bool {
+    fn is_leaderless(self, draft: &Scenario) -> bool {
         let node_count = draft.nodes.unwrap_or(3).clamp(1, 99);
         let nodes = (1..=node_count).map(|number| NodeId(number.into()));
         let setup = Setup {
             mode: draft.mode.clone(),
-            settings: settings.clone(),
+            settings: draft.settings.clone(),
             ..Setup::new(NodeId(1), nodes.collect())
         };
 
@@ -130,13 +129,19 @@ impl Protocol {
 }
 
 /// Parses the TOML scenario of a Rust test. Fails if it names a system, since the test does that.
-fn parse_scenario(text: &str) -> Result<Draft, Failure> {
-    let draft = Draft::from_toml(text)
+fn parse_scenario(text: &str) -> Result<Scenario, Failure> {
+    let draft = Scenario::from_toml(text)
         .context("the scenario")
         .map_err(Failure::usage)?;
     if draft.target.is_some() || draft.system.is_some() {
         let why = "the test names the protocol: remove `target` and `[system]` from its scenario";
         return Err(Failure::usage(anyhow!(why)));
+    }
+    if let Some(name) = draft.drawn_setting_without_default() {
+        return Err(Failure::usage(anyhow!(
+            "`hunt.settings.{name}` needs a default for the runs that do not draw it: add \
+             `settings.{name}` to the scenario"
+        )));
     }
     Ok(draft)
 }
@@ -172,26 +177,6 @@ fn first_role<R: Replica>(setup: &Setup, observer: &Observer) -> Option<Role> {
         catch_unwind(AssertUnwindSafe(run_tasks)).ok()?;
     }
     Some(node.view().role)
-}
-
-/// The `[settings]` of a scenario. They are picked out by name, because `draft.settings` also holds
-/// Testimony's own keys.
-fn own_settings(draft: &Draft, scenario: &str) -> Result<BTreeMap<String, String>, Failure> {
-    let written = scenario.parse::<toml::Table>().unwrap_or_default();
-    let defaults = written.get("settings");
-    let mut settings = draft.settings.clone();
-    settings.retain(|name, _| defaults.is_some_and(|table| table.get(name).is_some()));
-    let drawn = written
-        .get("hunt")
-        .and_then(|hunt| hunt.get("settings")?.as_table());
-    let mut names = drawn.into_iter().flat_map(toml::Table::keys);
-    if let Some(name) = names.find(|name| !settings.contains_key(*name)) {
-        return Err(Failure::usage(anyhow!(
-            "`hunt.settings.{name}` needs a default for the runs that do not draw it: add \
-             `settings.{name}` to the scenario"
-        )));
-    }
-    Ok(settings)
 }
 
 /// The faults that need no support from a protocol, and those named in `further`.

@@ -10,7 +10,7 @@ use testimony_consensus::audit::Rule;
 use testimony_engine::finding::{FindingKind, Symptom};
 use testimony_engine::hunt::Promises;
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, RunSpec};
+use testimony_engine::{Plan, Scenario};
 use testimony_report::{RunOutcome, counted, not_checked};
 use testimony_sim::{SimOptions, Simulator};
 
@@ -183,7 +183,7 @@ fn test(protocol: Protocol, variety: Variety, options: &Options) -> Result<Repor
         return replay_for_debugging(protocol, &folder, &plan, out);
     }
 
-    let trial_plan = setup.plan(Draft {
+    let trial_plan = setup.plan(Scenario {
         seed: Some(0),
         time: draft.time.or(Some(TRIAL_TIME)),
         ..draft
@@ -245,7 +245,7 @@ impl TestEnvironment {
 /// Returns the folder that `TESTIMONY_REPLAY` names and its plan, if that is of this test's
 /// protocol. The variable reaches every test of the crate, and those of other protocols run as
 /// usual.
-fn requested_replay(setup: &HuntSetup<'_>) -> Result<Option<(PathBuf, RunSpec)>, Failure> {
+fn requested_replay(setup: &HuntSetup<'_>) -> Result<Option<(PathBuf, Plan)>, Failure> {
     let Some(folder) = variable(REPLAY) else {
         return Ok(None);
     };
@@ -263,7 +263,7 @@ fn requested_replay(setup: &HuntSetup<'_>) -> Result<Option<(PathBuf, RunSpec)>,
 fn replay_for_debugging(
     protocol: Protocol,
     stored: &Path,
-    plan: &RunSpec,
+    plan: &Plan,
     out: &Path,
 ) -> Result<Report, Failure> {
     let replay_aloud = || {
@@ -486,7 +486,7 @@ fn variable(name: &str) -> Option<String> {
 
 /// Reads the plan of a simulated run. A plan of another lab is refused, since it would test
 /// programs and not the protocol.
-fn plan_in(folder: &Path) -> Result<RunSpec, Failure> {
+fn plan_in(folder: &Path) -> Result<Plan, Failure> {
     let plan = RunFolder::open(folder)?.plan().map_err(Failure::usage)?;
     if !plan.lab_kind().is_simulated() {
         let why = anyhow!("{} is no simulated run", folder.display());
@@ -495,7 +495,7 @@ fn plan_in(folder: &Path) -> Result<RunSpec, Failure> {
     Ok(plan)
 }
 
-fn replay(protocol: Protocol, plan: &RunSpec, out: &Path) -> Result<Report, Failure> {
+fn replay(protocol: Protocol, plan: &Plan, out: &Path) -> Result<Report, Failure> {
     let limits = protocol.limits();
     let mut runner = Runner::new(Runs::usual(out), &limits);
     runner.simulator = protocol.simulator;

@@ -10,7 +10,7 @@ use std::sync::mpsc::{Sender, channel};
 use std::thread;
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_sim::{Activity, NodeActivity, Simulator};
 
 use super::ambient;
@@ -25,11 +25,7 @@ const STACK_BYTES: usize = 8 << 20;
 
 /// Reruns the plan, and describes the node input or output with this number, from 1. The rerun
 /// stops before that one is carried out.
-pub(super) fn activity_numbered(
-    simulator: Simulator,
-    plan: &RunSpec,
-    number: u64,
-) -> Option<String> {
+pub(super) fn activity_numbered(simulator: Simulator, plan: &Plan, number: u64) -> Option<String> {
     let count = Cell::new(0);
     first_found(simulator, plan, move |activity| {
         count.set(count.get() + 1);
@@ -38,7 +34,7 @@ pub(super) fn activity_numbered(
 }
 
 /// The input on which a node first panics, in words.
-pub(super) fn input_of_panic(simulator: Simulator, plan: &RunSpec) -> Option<String> {
+pub(super) fn input_of_panic(simulator: Simulator, plan: &Plan) -> Option<String> {
     let last = RefCell::new(String::new());
     first_found(simulator, plan, move |activity| {
         match activity.kind {
@@ -56,7 +52,7 @@ pub(super) fn input_of_panic(simulator: Simulator, plan: &RunSpec) -> Option<Str
 /// text, shortened.
 fn first_found(
     simulator: Simulator,
-    plan: &RunSpec,
+    plan: &Plan,
     find: impl Fn(&NodeActivity<'_>) -> Option<String> + Send + 'static,
 ) -> Option<String> {
     let (sender, found) = channel();

@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::thread;
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_sim::{Activity, NodeActivity, Observer, RunWatcher, SimError, SimRun, Simulator};
 
 use super::ambient;
@@ -46,7 +46,7 @@ pub(super) struct Watchdog {
     /// The first run that a panic has ended.
     panicked: Arc<OnceLock<Arc<Pulse>>>,
     /// The first plan whose run has ended with an error.
-    failed_plan: OnceLock<RunSpec>,
+    failed_plan: OnceLock<Plan>,
     /// Where the next run writes the inputs and outputs of its nodes.
     next_trace: Mutex<Option<Arc<Trace>>>,
     prints_next_panic: AtomicBool,
@@ -203,7 +203,7 @@ pub(super) fn during<T>(call: OwnCall, work: impl FnOnce() -> T) -> T {
 impl Watchdog {
     /// Registers this thread's new run with the watchdog, and returns the observer that reports its
     /// progress. See [`RunWatcher::watch`].
-    pub(super) fn follow(&self, plan: Option<&RunSpec>) -> Observer {
+    pub(super) fn follow(&self, plan: Option<&Plan>) -> Observer {
         // Once the watchdog has failed the test, park its other threads for good, so that they take
         // no CPU from later tests.
         while self.has_given_up.load(Relaxed) {
@@ -243,7 +243,7 @@ impl Watchdog {
         self.prints_next_panic.store(true, Relaxed);
     }
 
-    pub(super) fn failed_plan(&self) -> Option<&RunSpec> {
+    pub(super) fn failed_plan(&self) -> Option<&Plan> {
         self.failed_plan.get()
     }
 
@@ -275,7 +275,7 @@ impl Watchdog {
 impl RunWatcher for Watchdog {
     fn watch(
         &self,
-        plan: &RunSpec,
+        plan: &Plan,
         run: &(dyn Fn(Observer) -> Result<SimRun, SimError> + Sync),
     ) -> Result<SimRun, SimError> {
         let result = within_run(plan.seed, || {

@@ -8,7 +8,7 @@ mod stop_on_violation;
 use std::sync::{Arc, Once};
 
 use anyhow::anyhow;
-use testimony_engine::{LabKind, RunSpec, Target};
+use testimony_engine::{LabKind, Plan, Target};
 use testimony_lab::compose::{self, PreflightError, ResolvedFile};
 use testimony_lab::{external, maelstrom};
 use testimony_systems::scenario::OwnTarget;
@@ -29,8 +29,8 @@ pub(crate) enum Launch {
 /// Prepares a run in the environment (lab) that `spec` names, such as local processes or Docker
 /// Compose. `target` builds the system under test if the lab needs it. Nothing is started yet.
 pub(crate) fn launch(
-    spec: &RunSpec,
-    target: impl Fn(&RunSpec) -> Result<Arc<dyn Target>, Failure>,
+    spec: &Plan,
+    target: impl Fn(&Plan) -> Result<Arc<dyn Target>, Failure>,
 ) -> Result<Launch, Failure> {
     let Some(lab) = LabKind::from_name(&spec.lab) else {
         return Err(unknown_lab(&spec.lab));
@@ -61,13 +61,13 @@ fn external_session(target: Arc<dyn Target>) -> Session {
 }
 
 /// The session for nodes that speak Maelstrom's protocol.
-fn maelstrom_session(spec: &RunSpec) -> Result<Session, Failure> {
+fn maelstrom_session(spec: &Plan) -> Result<Session, Failure> {
     maelstrom::check_settings(spec).map_err(|why| Failure::usage(anyhow!(why)))?;
     Ok(Session::new(Threads::Many, maelstrom::run))
 }
 
 /// The session for the containers of a Compose file.
-fn compose_session(spec: &RunSpec, target: Arc<dyn Target>) -> Result<Session, Failure> {
+fn compose_session(spec: &Plan, target: Arc<dyn Target>) -> Result<Session, Failure> {
     let file = ResolvedFile::of(spec)?;
 
     // All runs of a command use the same Compose file, so its notes are printed once.
@@ -100,7 +100,7 @@ impl Launch {
     /// real time early, unless it is to go on `to_the_end`.
     pub(crate) fn run_here(
         self,
-        spec: &RunSpec,
+        spec: &Plan,
         folder: &RunFolder,
         to_the_end: bool,
     ) -> Result<RunEnd, Failure> {
@@ -110,7 +110,7 @@ impl Launch {
 }
 
 /// The system that the plan tests.
-pub(crate) fn target_of(plan: &RunSpec) -> Result<Arc<dyn Target>, Failure> {
+pub(crate) fn target_of(plan: &Plan) -> Result<Arc<dyn Target>, Failure> {
     let program = program::path();
     if plan.system.is_some() {
         return Ok(Arc::new(own_target(plan)?));
@@ -119,7 +119,7 @@ pub(crate) fn target_of(plan: &RunSpec) -> Result<Arc<dyn Target>, Failure> {
     testimony_systems::target_of(plan, program).map_err(Failure::usage)
 }
 
-pub(crate) fn own_target(plan: &RunSpec) -> Result<OwnTarget, Failure> {
+pub(crate) fn own_target(plan: &Plan) -> Result<OwnTarget, Failure> {
     // A fresh prefix for the keys keeps this run from reading what an earlier one wrote.
     let prefix = format!("t{:08x}-", chance::seed() & 0xffff_ffff);
     OwnTarget::of(plan, &prefix).map_err(|why| Failure::usage(anyhow!(why)))

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::OnceLock;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, FaultKind, LabKind, NodeSource, RunSpec, TargetInfo};
+use testimony_engine::{FaultKind, LabKind, NodeSource, Plan, Scenario, TargetInfo};
 use testimony_lab::netns::{self, Support};
 
 use crate::running::virtual_lab;
@@ -121,7 +121,7 @@ pub(crate) enum Draws {
 ///
 /// # Errors
 /// If the draft, or its planted bug, asks for such a fault by name.
-pub(crate) fn fit(draft: &mut Draft, info: &TargetInfo, draws: Draws) -> Result<(), Failure> {
+pub(crate) fn fit(draft: &mut Scenario, info: &TargetInfo, draws: Draws) -> Result<(), Failure> {
     let lab = LabKind::of(info.lab_for(draft).unwrap_or_default());
     if let Some(listed) = &draft.injections {
         return refuse(lab, listed.iter().map(|injection| injection.kind));
@@ -144,12 +144,13 @@ pub(crate) fn fit(draft: &mut Draft, info: &TargetInfo, draws: Draws) -> Result<
     if nemesis.kinds.is_none() || draws == Draws::OfHunt {
         left_out.extend(FaultKind::known().filter(|kind| why_not(lab, *kind).is_some()));
     }
-    Ok(draft.change_keys(|keys| keys.left_out = left_out)?)
+    draft.keys.left_out = left_out;
+    Ok(())
 }
 
 /// Refuses a plan whose lab this operating system lacks, or that has a fault which this machine
 /// cannot inject.
-pub(crate) fn check(plan: &RunSpec) -> Result<(), Failure> {
+pub(crate) fn check(plan: &Plan) -> Result<(), Failure> {
     // The parent has checked a worker's plan, and has tried the machine once for all of them.
     if program::is_delegate() {
         return Ok(());

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use testimony_engine::plan::ServerProgram;
-use testimony_engine::{Draft, NemesisDraft, Plan, RunSpec, TargetInfo};
+use testimony_engine::{NemesisDraft, Plan, Scenario, TargetInfo};
 
 use crate::shell::console;
 use crate::shell::failure::{Failure, placed};
@@ -27,16 +27,16 @@ pub(crate) struct Overrides {
 /// Resolves a draft into a plan. A mistake in the scenario is reported with its line. If the
 /// planted bug belongs to another target, the hint names that target.
 pub(crate) fn resolved(
-    draft: Draft,
+    draft: Scenario,
     info: &TargetInfo,
     scenario: Option<&Path>,
-) -> Result<RunSpec, Failure> {
+) -> Result<Plan, Failure> {
     let bug = draft.bug.clone();
     let plan = Plan::resolve(draft, info);
     #[cfg(feature = "cli")]
     let plan =
         plan.and_then(|mut plan| testimony_systems::settle_isolation(&mut plan).map(|()| plan));
-    plan.and_then(RunSpec::try_from).map_err(|error| {
+    plan.map_err(|error| {
         let hint = None::<String>;
         #[cfg(feature = "cli")]
         let hint = hint.or(targets::hint(&error, info, bug));
@@ -52,8 +52,8 @@ pub(crate) fn resolved(
 /// Refuses a command that could never have a fault, unless its `draft` asks for none. `plan` is any
 /// of its plans.
 pub(crate) fn require_faults(
-    draft: &Draft,
-    plan: &RunSpec,
+    draft: &Scenario,
+    plan: &Plan,
     info: &TargetInfo,
 ) -> Result<(), Failure> {
     let is_waived =
@@ -73,7 +73,7 @@ pub(crate) fn require_faults(
 }
 
 /// Applies the command-line options `--set` and `--program` to a plan.
-pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<RunSpec, Failure> {
+pub(crate) fn overridden(mut plan: Plan, overrides: &Overrides) -> Result<Plan, Failure> {
     let mut overridden_names = Vec::new();
     for assignment in &overrides.variables {
         overridden_names.push(apply_assignment(&mut plan, assignment)?);
@@ -84,7 +84,7 @@ pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<Run
         let path = std::path::absolute(path)
             .context("--program")
             .map_err(Failure::usage)?;
-        plan.change_keys(|keys| keys.server.program = Some(path.display().to_string()));
+        plan.keys.server.program = Some(path.display().to_string());
     }
     #[cfg(feature = "cli")]
     targets::refuse_unused_server(&plan)?;
@@ -92,7 +92,7 @@ pub(crate) fn overridden(mut plan: RunSpec, overrides: &Overrides) -> Result<Run
 }
 
 /// Applies one `NAME=VALUE` of `--set` to the plan, and returns the name.
-fn apply_assignment<'a>(plan: &mut RunSpec, assignment: &'a str) -> Result<&'a str, Failure> {
+fn apply_assignment<'a>(plan: &mut Plan, assignment: &'a str) -> Result<&'a str, Failure> {
     // The error does not quote the argument, which may be a secret.
     let (name, value) = assignment
         .split_once('=')
@@ -107,7 +107,7 @@ fn apply_assignment<'a>(plan: &mut RunSpec, assignment: &'a str) -> Result<&'a s
 }
 
 /// Warns of each variable that has another value in the environment, unless `--set` gave it.
-fn warn_of_ignored_environment(plan: &RunSpec, overridden_names: &[&str]) {
+fn warn_of_ignored_environment(plan: &Plan, overridden_names: &[&str]) {
     for (name, value) in plan.variables() {
         let differs =
             std::env::var(&name).is_ok_and(|exported| !exported.is_empty() && exported != value);
@@ -121,7 +121,7 @@ fn warn_of_ignored_environment(plan: &RunSpec, overridden_names: &[&str]) {
 }
 
 /// Warns of the scenario's keys that this plan's lab or workload ignores.
-pub(crate) fn warn_of_unused_keys(plan: &RunSpec, draft: &Draft) {
+pub(crate) fn warn_of_unused_keys(plan: &Plan, draft: &Scenario) {
     let unused = [
         plan.keys_of_other_labs(draft),
         plan.keys_of_other_workloads(),

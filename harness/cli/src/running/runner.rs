@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{ClientPlace, FaultKind, RunSpec};
+use testimony_engine::{ClientPlace, FaultKind, Plan};
 use testimony_history::Property;
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
@@ -55,14 +55,14 @@ impl<'a> Runner<'a> {
     }
 
     /// Runs a plan, judges it, and writes its report.
-    pub(crate) fn perform(&mut self, plan: &RunSpec) -> Result<DecidedRun, Failure> {
+    pub(crate) fn perform(&mut self, plan: &Plan) -> Result<DecidedRun, Failure> {
         self.perform_after(plan, None)
     }
 
     /// Runs a plan that comes from an `earlier` run, whose folder is kept from pruning meanwhile.
     pub(crate) fn repeat(
         &mut self,
-        plan: &RunSpec,
+        plan: &Plan,
         earlier: &RunFolder,
     ) -> Result<DecidedRun, Failure> {
         let _hold = Hold::on(earlier.path());
@@ -72,12 +72,12 @@ impl<'a> Runner<'a> {
 
     fn perform_after(
         &mut self,
-        plan: &RunSpec,
+        plan: &Plan,
         earlier: Option<&RunFolder>,
     ) -> Result<DecidedRun, Failure> {
         let mut spec = plan.clone();
         if let Some(limit) = self.require_recovery {
-            spec.change_keys(|keys| keys.require_recovery = Some(limit));
+            spec.keys.require_recovery = Some(limit);
         }
         let secrets = secrets::settle(&mut spec)?;
         #[cfg(feature = "cli")]
@@ -98,7 +98,7 @@ impl<'a> Runner<'a> {
     /// Gives a run its folder, and writes its report there.
     fn record(
         &mut self,
-        spec: &RunSpec,
+        spec: &Plan,
         perform: impl FnOnce(&Self, &RunFolder) -> Result<DecidedRun, Failure>,
     ) -> Result<DecidedRun, Failure> {
         let (folder, _hold) = self.runs.begin(spec)?;
@@ -138,7 +138,7 @@ impl<'a> Runner<'a> {
 }
 
 /// Summarises a plan in one line: its seed, system, cluster size, load, faults and length.
-pub(crate) fn headline(plan: &RunSpec) -> String {
+pub(crate) fn headline(plan: &Plan) -> String {
     let seed = plan.seed;
     let system = plan.system_name();
     let bug = match &plan.bug {
@@ -156,7 +156,7 @@ pub(crate) fn headline(plan: &RunSpec) -> String {
 }
 
 /// Describes what calls the system, such as "5 clients, 100 operations/s".
-fn describe_load(plan: &RunSpec) -> String {
+fn describe_load(plan: &Plan) -> String {
     if plan.workload_program().is_some() {
         return "a workload program".to_owned();
     }
@@ -170,20 +170,20 @@ fn describe_load(plan: &RunSpec) -> String {
 }
 
 /// Counts a plan's faults in words, such as "3 faults and 1 trigger".
-fn describe_fault_count(plan: &RunSpec) -> String {
+fn describe_fault_count(plan: &Plan) -> String {
     let faults = counted(plan.injections.len() as u64, "fault");
-    match plan.keys().triggers.len() as u64 {
+    match plan.keys.triggers.len() as u64 {
         0 => faults,
         count => format!("{faults} and {}", counted(count, "trigger")),
     }
 }
 
 /// Labels and texts for the plan's variables, secrets and third-party program, if it has any.
-pub(crate) fn inputs(plan: &RunSpec) -> Vec<(String, String)> {
+pub(crate) fn inputs(plan: &Plan) -> Vec<(String, String)> {
     let variables = plan.variables().into_iter();
     let variables =
         variables.map(|(name, value)| format!("{name}={}", testimony_engine::quoted(&value)));
-    let server = plan.keys().server.ran.as_ref().map(planning::server_line);
+    let server = plan.keys.server.ran.as_ref().map(planning::server_line);
     let lines = [
         ("variables", Vec::from_iter(variables).join(" ")),
         ("secrets", Vec::from_iter(plan.secret_names()).join(" ")),
@@ -196,7 +196,7 @@ pub(crate) fn inputs(plan: &RunSpec) -> Vec<(String, String)> {
 }
 
 /// Prints the seed and a summary of the plan before the run begins.
-fn announce(plan: &RunSpec, folder: &RunFolder) {
+fn announce(plan: &Plan, folder: &RunFolder) {
     console::progress(&headline(plan));
     for (label, text) in inputs(plan) {
         console::progress(&format!("{label}: {text}"));
@@ -211,8 +211,8 @@ fn announce(plan: &RunSpec, folder: &RunFolder) {
 }
 
 /// Prints the thread order of a sandboxed run, and the environment variables that it inherits.
-fn print_sandbox_settings(plan: &RunSpec) {
-    let virtual_lab = plan.virtual_lab();
+fn print_sandbox_settings(plan: &Plan) {
+    let virtual_lab = &plan.virtual_lab;
     let secrets = &virtual_lab.inherit & &plan.secret_names();
     let inherited: Vec<&str> = virtual_lab
         .environment
@@ -230,14 +230,14 @@ fn print_sandbox_settings(plan: &RunSpec) {
 }
 
 /// Prints the promise or isolation level by which the run is judged, if it has one.
-fn print_checked_property(plan: &RunSpec) {
+fn print_checked_property(plan: &Plan) {
     match plan.property() {
         Property::Promise(promise) => {
             console::progress(&format!("judged at its end by the promise \"{promise}\""));
         }
         Property::Isolation(Some(level)) => {
             let workload = plan.workload.name;
-            let asked = match plan.isolation() {
+            let asked = match plan.isolation.as_deref() {
                 Some(name) => format!(" at isolation {name}"),
                 None => String::new(),
             };
@@ -248,7 +248,7 @@ fn print_checked_property(plan: &RunSpec) {
 }
 
 /// Warns if the system has an upgrade that the plan does not apply to every node.
-fn warn_of_partial_upgrade(plan: &RunSpec) {
+fn warn_of_partial_upgrade(plan: &Plan) {
     let upgrades = plan
         .injections
         .iter()
@@ -256,7 +256,8 @@ fn warn_of_partial_upgrade(plan: &RunSpec) {
         .count();
     let nodes = plan.node_names().len();
     let has_upgrade = plan
-        .description()
+        .system
+        .as_ref()
         .is_some_and(|system| system.upgrade.is_some());
     if has_upgrade && upgrades < nodes {
         console::warn(&format!(
@@ -267,7 +268,7 @@ fn warn_of_partial_upgrade(plan: &RunSpec) {
 }
 
 /// Lists each planned fault with its start and its duration.
-fn print_fault_schedule(plan: &RunSpec) {
+fn print_fault_schedule(plan: &Plan) {
     for injection in &plan.injections {
         let start = testimony_engine::span::format(injection.at);
         let mut line = format!("  {start:>8}  {}", injection.name());

@@ -10,7 +10,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
-use testimony_engine::{ClientPlace, Draft, LabKind, NodeSource, Plan};
+use testimony_engine::{ClientPlace, LabKind, NodeSource, Plan, Scenario};
 
 use crate::files::run_folder::RunFolder;
 use crate::files::run_folder::model::{self, SCENARIO as USUAL};
@@ -31,7 +31,7 @@ fn is_here() -> bool {
 
 /// Refuses a command that does not say what to test, as after a wrong working directory. A planted
 /// bug belongs to one target, and the simulator runs only the bundled protocols.
-pub(crate) fn require_system(draft: &Draft) -> Result<(), Failure> {
+pub(crate) fn require_system(draft: &Scenario) -> Result<(), Failure> {
     let is_simulated = draft
         .lab
         .as_deref()
@@ -51,14 +51,14 @@ pub(crate) fn require_system(draft: &Draft) -> Result<(), Failure> {
 }
 
 /// Whether the draft's lab runs the program after `--`, and so needs no target.
-pub(crate) fn runs_a_program(draft: &Draft) -> bool {
+pub(crate) fn runs_a_program(draft: &Scenario) -> bool {
     let lab = draft.lab.as_deref().map(LabKind::of);
     lab.is_some_and(|lab| lab.row().nodes == NodeSource::Stdio)
 }
 
 /// Overlays the scenario, if any, with the command line's options. If these choose another lab,
 /// what that lab cannot do is left out.
-pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> {
+pub(crate) fn over(path: Option<&Path>, typed: Scenario) -> Result<Scenario, Failure> {
     let (mut draft, written_for) = as_written(path, typed)?;
     let (Some(old), Some(lab)) = (written_for, draft.lab.clone()) else {
         return Ok(draft);
@@ -82,8 +82,8 @@ pub(crate) fn over(path: Option<&Path>, typed: Draft) -> Result<Draft, Failure> 
 /// returns the lab that the scenario names.
 pub(crate) fn as_written(
     path: Option<&Path>,
-    command_line: Draft,
-) -> Result<(Draft, Option<String>), Failure> {
+    command_line: Scenario,
+) -> Result<(Scenario, Option<String>), Failure> {
     let Some(path) = path else {
         return Ok((command_line, None));
     };
@@ -93,11 +93,9 @@ pub(crate) fn as_written(
     // repeat its run.
     let is_complete_plan = Plan::from_toml(&text).is_ok();
     if !is_complete_plan {
-        scenario
-            .take_variables(&|name| std::env::var(name).ok())
-            .map_err(Failure::usage)?;
+        scenario.take_variables(&|name| std::env::var(name).ok());
         let written = WrittenKeys::parse(&text);
-        scenario.change_keys(|keys| keys.origin = Some(written.origin(path)))?;
+        scenario.keys.origin = Some(written.origin(path));
     }
 
     let lab = scenario.lab.clone();
@@ -105,16 +103,16 @@ pub(crate) fn as_written(
 }
 
 /// Reads a scenario file, and returns its settings and its text. Fails if it has no settings.
-fn read_scenario(path: &Path) -> Result<(Draft, String), Failure> {
+fn read_scenario(path: &Path) -> Result<(Scenario, String), Failure> {
     let name = path.display().to_string();
     let usage_error = |error| Failure::usage(wrong_command_error(path).unwrap_or(error));
     let text = fs::read_to_string(path)
         .with_context(|| format!("{name} cannot be read"))
         .map_err(usage_error)?;
-    let scenario = Draft::from_toml(&text)
+    let scenario = Scenario::from_toml(&text)
         .context(name.clone())
         .map_err(usage_error)?;
-    if scenario == Draft::default() {
+    if scenario == Scenario::default() {
         return Err(Failure::usage(anyhow!(
             "{name} has no settings; remove it, and `testimony init {name}` \
              writes one to start from"
@@ -171,7 +169,7 @@ fn wrong_command_error(path: &Path) -> Option<anyhow::Error> {
 
 /// Adapts a simulated plan to a real lab: removes what only a simulation can do, and warns that the
 /// timing will differ.
-fn for_real_lab(mut draft: Draft, lab: &str) -> Draft {
+fn for_real_lab(mut draft: Scenario, lab: &str) -> Scenario {
     console::warn(
         "this plan was made for the simulated lab; real messages, disks and clocks have other \
          timings, so the result may differ",
@@ -183,7 +181,7 @@ fn for_real_lab(mut draft: Draft, lab: &str) -> Draft {
 }
 
 /// The draft without the listed injections that the lab cannot do. It says which, and why.
-fn only_possible(mut draft: Draft, lab: &str, why: &str) -> Draft {
+fn only_possible(mut draft: Scenario, lab: &str, why: &str) -> Scenario {
     if let Some(injections) = &mut draft.injections {
         let (kept, left): (Vec<_>, Vec<_>) = std::mem::take(injections)
             .into_iter()

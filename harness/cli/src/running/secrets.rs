@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{env, fs};
 
 use anyhow::Context;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::scenario::secrets::{LENGTH_MIN, Secrets};
 
 use crate::files::run_folder::RunEnd;
@@ -15,7 +15,7 @@ use crate::shell::failure::Failure;
 use crate::shell::failure::stored::StoredFailure;
 
 /// The plan's secrets. Fails with a hint if one of them has no value.
-pub(crate) fn look_up(plan: &RunSpec) -> Result<Secrets, Failure> {
+pub(crate) fn look_up(plan: &Plan) -> Result<Secrets, Failure> {
     let hint = "export each; --set NAME=VALUE gives one too, but the plan then records its value \
                 unless `secrets` lists the name";
     let secrets = plan.secrets(&|name| env::var(name).ok());
@@ -23,7 +23,7 @@ pub(crate) fn look_up(plan: &RunSpec) -> Result<Secrets, Failure> {
 }
 
 /// Completes the plan's secrets, and warns of each that cannot be hidden.
-pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
+pub(crate) fn settle(plan: &mut Plan) -> Result<Secrets, Failure> {
     let secrets = complete(plan)?;
     warn_of_exposed_secrets(plan, &secrets);
     Ok(secrets)
@@ -31,7 +31,7 @@ pub(crate) fn settle(plan: &mut RunSpec) -> Result<Secrets, Failure> {
 
 /// Completes the plan's secrets with the passwords in its addresses, with what its programs
 /// inherit, and with the variables whose values contain a secret.
-pub(crate) fn complete(plan: &mut RunSpec) -> Result<Secrets, Failure> {
+pub(crate) fn complete(plan: &mut Plan) -> Result<Secrets, Failure> {
     plan.name_passwords();
     take_inherited(plan);
     let named = look_up(plan)?;
@@ -60,13 +60,13 @@ fn is_path(value: &str) -> bool {
 
 /// Notes the variables that the plan's programs take from the environment, besides `[variables]`:
 /// those in `virtual.inherit`, and those that a command or a compose file names.
-pub(crate) fn take_inherited(plan: &mut RunSpec) {
+pub(crate) fn take_inherited(plan: &mut Plan) {
     let lab = plan.lab_kind();
-    let is_virtual_replay = plan.virtual_lab().folder.is_some();
+    let is_virtual_replay = plan.virtual_lab.folder.is_some();
     if lab.is_simulated() || is_virtual_replay {
         return;
     }
-    for name in plan.virtual_lab().inherit.clone() {
+    for name in plan.virtual_lab.inherit.clone() {
         if let Ok(value) = env::var(&name) {
             plan.inherit(&name, &value);
         }
@@ -80,7 +80,7 @@ pub(crate) fn take_inherited(plan: &mut RunSpec) {
     for text in plan.texts_of_system() {
         names.extend(expanded_names(&text));
     }
-    for file in plan.keys().compose.iter().flat_map(|compose| &compose.file) {
+    for file in plan.keys.compose.iter().flat_map(|compose| &compose.file) {
         // The lab reports a file that cannot be read.
         let text = fs::read_to_string(file).unwrap_or_default();
         for line in text
@@ -131,7 +131,7 @@ fn names_without_value(line: &str) -> Vec<String> {
 }
 
 /// Warns of each declared secret that is too short to redact, or that the plan spells out.
-fn warn_of_exposed_secrets(plan: &RunSpec, secrets: &Secrets) {
+fn warn_of_exposed_secrets(plan: &Plan, secrets: &Secrets) {
     for name in plan.declared_secrets() {
         let value = &secrets.values()[&name];
         if value.trim().chars().count() < LENGTH_MIN {

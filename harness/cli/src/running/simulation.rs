@@ -1,8 +1,8 @@
 //! One run in the simulated lab, and the files that it leaves.
 
 use anyhow::anyhow;
+use testimony_engine::Plan;
 use testimony_engine::Recovery;
-use testimony_engine::RunSpec;
 use testimony_engine::finding::Finding;
 use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
@@ -18,7 +18,7 @@ use crate::shell::limits::Limits;
 /// Runs the plan in the simulator, and writes the run's history and logs to `folder`.
 pub(crate) fn perform(
     simulator: Simulator,
-    plan: &RunSpec,
+    plan: &Plan,
     folder: &RunFolder,
 ) -> Result<RunEnd, Failure> {
     let options = SimOptions {
@@ -68,7 +68,7 @@ fn write_optional_files(run: &SimRun, folder: &RunFolder) {
 }
 
 /// Judges a simulated run that has no folder.
-pub(crate) fn judge(plan: &RunSpec, mut run: SimRun, limits: &Limits) -> Assessed {
+pub(crate) fn judge(plan: &Plan, mut run: SimRun, limits: &Limits) -> Assessed {
     let history = std::mem::take(&mut run.simulated.history);
     let injections = simulated::injections(&run.simulated);
     simulated::judge(plan, history, &run_end(run), &injections, limits)
@@ -92,7 +92,7 @@ fn run_end(run: SimRun) -> RunEnd {
 }
 
 /// Whether two runs of the plan give the same answers, states and faults at the same times.
-pub(crate) fn repeats(simulator: Simulator, plan: &RunSpec) -> Result<bool, Failure> {
+pub(crate) fn repeats(simulator: Simulator, plan: &Plan) -> Result<bool, Failure> {
     let run = || match simulator.run(plan, SimOptions::default()) {
         Ok(run) => Ok(run.simulated),
         Err(error) => Err(Failure::Broken(error.into())),
@@ -108,22 +108,21 @@ mod tests {
     use std::sync::atomic::{AtomicU64, Ordering};
     use std::time::Duration;
 
-    use testimony_engine::{Draft, Plan};
+    use testimony_engine::{Plan, Scenario};
     use testimony_report::{Report, RunOutcome};
 
     use super::*;
     use crate::judge::decided_run::DecidedRun;
 
     fn judged(out: &std::path::Path, bug: Option<&str>) -> DecidedRun {
-        let draft = Draft {
+        let draft = Scenario {
             seed: Some(1),
             lab: Some("sim".to_owned()),
             time: Some(Duration::from_secs(5)),
             bug: bug.map(str::to_owned),
-            ..Draft::default()
+            ..Scenario::default()
         };
         let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
-        let plan = RunSpec::try_from(&plan).unwrap();
         let folder = RunFolder::make(out, &plan).unwrap();
         let end = perform(Simulator::BUNDLED, &plan, &folder).unwrap();
         folder.close(&end).unwrap();
@@ -152,15 +151,14 @@ mod tests {
         let simulator =
             Simulator::BUNDLED.interrupted_by(|| POLLS_LEFT.fetch_sub(1, Ordering::Relaxed) == 0);
         for seed in prerequisites::seeds(8) {
-            let draft = Draft {
+            let draft = Scenario {
                 seed: Some(seed),
                 lab: Some("sim".to_owned()),
                 rate: Some(20),
                 time: Some(Duration::from_secs(60)),
-                ..Draft::default()
+                ..Scenario::default()
             };
             let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
-            let plan = RunSpec::try_from(&plan).unwrap();
             POLLS_LEFT.store(seed * 13 % 200, Ordering::Relaxed);
             let run = simulator.run(&plan, SimOptions::default()).unwrap();
             assert!(run.simulated.summary.interrupted, "seed {seed}");

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use anyhow::anyhow;
 use testimony_engine::finding::{Finding, FindingKind};
-use testimony_engine::{Nanos, NodeName, RunSpec, span};
+use testimony_engine::{Nanos, NodeName, Plan, span};
 use testimony_history::{Event, Kind};
 use testimony_report::{NumberedOperation, Report, counted};
 
@@ -79,7 +79,7 @@ impl FromStr for When {
 
 impl When {
     /// Refuses a log line of a node that the plan does not have.
-    pub(crate) fn check(&self, plan: &RunSpec) -> Result<(), Failure> {
+    pub(crate) fn check(&self, plan: &Plan) -> Result<(), Failure> {
         match self {
             When::Log(Some(node), _) if !plan.node_names().contains(node) => {
                 let nodes = counted(plan.nodes.into(), "node");
@@ -251,7 +251,7 @@ fn refusal(why: &str) -> Failure {
 }
 
 /// A private folder for a run that is not kept. It is removed when the first value is dropped.
-pub(crate) fn scratch(plan: &RunSpec) -> Result<(ScratchFolder, RunFolder), Failure> {
+pub(crate) fn scratch(plan: &Plan) -> Result<(ScratchFolder, RunFolder), Failure> {
     let place = ScratchFolder::new()?;
     std::fs::set_permissions(place.path(), Permissions::from_mode(0o700))?;
     let folder = RunFolder::make_at(&place.path().join("run"), plan)?;

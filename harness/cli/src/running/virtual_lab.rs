@@ -23,7 +23,7 @@ use testimony_box::{Account, Ending, Order, Sampling, paths};
 use testimony_engine::plan::virtual_lab::{CodeAddress, Fingerprint, SEARCH_PATHS};
 use testimony_engine::proof::BreakOff;
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{NodeName, RunSpec};
+use testimony_engine::{NodeName, Plan};
 use testimony_report::RunOutcome;
 
 use crate::files::disk;
@@ -57,7 +57,7 @@ const CUT_OFF: &str = "the run was interrupted, and was ended before it had heal
 #[derive(Clone)]
 pub(crate) struct VirtualRun {
     /// The plan, with its working folder and environment settled, and without a fingerprint.
-    pub(crate) plan: RunSpec,
+    pub(crate) plan: Plan,
     surroundings: Surroundings,
     secrets: Secrets,
     /// The fingerprint of an earlier run of exactly this plan.
@@ -71,17 +71,17 @@ pub(crate) struct VirtualRun {
 impl VirtualRun {
     /// Prepares a plan for the virtual lab. The project's files come from this machine, or else
     /// from the folder of the `earlier` run.
-    pub(crate) fn prepare(plan: &RunSpec, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
+    pub(crate) fn prepare(plan: &Plan, earlier: Option<&RunFolder>) -> Result<Self, Failure> {
         let stored = earlier.and_then(|folder| folder.plan().ok());
         let fingerprint = stored
             .as_ref()
-            .and_then(|plan| plan.virtual_lab().ran.clone());
+            .and_then(|plan| plan.virtual_lab.ran.clone());
         let secrets = secrets::look_up(plan)?;
         let (surroundings, settled) =
             Surroundings::find(plan, &secrets, earlier, fingerprint.as_ref())?;
         // Compare with the earlier run only if the command-line options have not changed its plan.
         let is_same_plan =
-            |stored: RunSpec| stored.without_secrets() == plan.clone().without_secrets();
+            |stored: Plan| stored.without_secrets() == plan.clone().without_secrets();
         let recorded = match fingerprint {
             Some(fingerprint) if stored.is_some_and(is_same_plan) => Some(fingerprint),
             _ => None,
@@ -93,8 +93,8 @@ impl VirtualRun {
                 virtual_lab.sample = None;
                 virtual_lab.sample_time = None;
             }),
-            sample: plan.virtual_lab().sample,
-            sample_time: plan.virtual_lab().sample_time,
+            sample: plan.virtual_lab.sample,
+            sample_time: plan.virtual_lab.sample_time,
             surroundings,
             secrets,
             interrupted: Cell::new(false),
@@ -295,7 +295,7 @@ impl VirtualRun {
         is_same
     }
 
-    fn write_plan(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> RunSpec {
+    fn write_plan(&self, folder: &RunFolder, fingerprint: &Fingerprint) -> Plan {
         let plan = self
             .plan
             .clone()
@@ -329,7 +329,7 @@ impl VirtualRun {
         if program::is_delegate() {
             settings.grace = WORKER_GRACE;
         }
-        if let Some(patience) = self.plan.keys().findings.patience {
+        if let Some(patience) = self.plan.keys.findings.patience {
             settings.patience = settings.patience.max(patience);
         }
         Ok(settings)
@@ -337,7 +337,7 @@ impl VirtualRun {
 
     /// Sets what decides the course of the run, such as its seed and the order of its threads.
     fn configure_execution(&self, settings: &mut Order) {
-        let virtual_lab = self.plan.virtual_lab();
+        let virtual_lab = &self.plan.virtual_lab;
         settings.seed = self.plan.seed;
         settings.interleaving = virtual_lab.interleaving;
         settings.lean = self.plan.behaviours().is_lean;
@@ -353,7 +353,7 @@ impl VirtualRun {
         settings.environment = surroundings::fixed_environment();
         settings
             .environment
-            .extend(self.plan.virtual_lab().environment.clone());
+            .extend(self.plan.virtual_lab.environment.clone());
         // Secrets may go into these settings, because they reach the box through a pipe and not a
         // file.
         settings
@@ -395,7 +395,7 @@ impl VirtualRun {
 }
 
 /// The plan without what ties it to this machine, so that it runs in any checkout of its project.
-pub(crate) fn portable(plan: &RunSpec) -> RunSpec {
+pub(crate) fn portable(plan: &Plan) -> Plan {
     if !plan.lab_kind().row().has_interleavings {
         return plan.clone();
     }

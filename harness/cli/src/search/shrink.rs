@@ -21,7 +21,7 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::Shrinker;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::workload::steps;
-use testimony_engine::{NodeSource, Plan, RunSpec, Script};
+use testimony_engine::{NodeSource, Plan, Script};
 use testimony_history::{Event, Kind, Process};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
@@ -113,7 +113,7 @@ pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
 
     // The test of a fix also runs the plan with which the first `shrink` began.
     let smaller = RunFolder::open(&shrunk.folder)?;
-    let first_plan = earlier.plan().ok().filter(|plan| !plan.keys().shrunk);
+    let first_plan = earlier.plan().ok().filter(|plan| !plan.keys.shrunk);
     if let Some(plan) = earlier.unshrunk_plan()?.or(first_plan)
         && smaller.path() != earlier.path()
     {
@@ -130,7 +130,7 @@ pub(crate) fn shrink(options: &ShrinkOptions) -> Result<Shrunk, Failure> {
 fn conclude(
     options: &ShrinkOptions,
     earlier: &RunFolder,
-    shrunk: &RunSpec,
+    shrunk: &Plan,
     summary: ShrinkSummary,
 ) -> Result<Shrunk, Failure> {
     let mut runner = Runner::new(Runs::usual(&options.out), &options.limits);
@@ -194,9 +194,11 @@ fn full_text(brief_text: &str, run: &DecidedRun, finding: Option<String>) -> Str
 
 /// Replaces the plan's triggers by the faults that they injected in its run, so that each fault can
 /// be counted and removed by itself.
-fn with_strikes(plan: &RunSpec, strikes: Option<&StrikeLog>) -> Plan {
-    let pinned = strikes.map(|strikes| plan.pinned(strikes).into_plan());
-    pinned.unwrap_or_else(|| Plan::clone(plan))
+fn with_strikes(plan: &Plan, strikes: Option<&StrikeLog>) -> Plan {
+    match strikes {
+        Some(strikes) => plan.pinned(strikes),
+        None => plan.clone(),
+    }
 }
 
 /// The result of trying one smaller plan.
@@ -282,12 +284,11 @@ impl Size {
             keys.collect::<BTreeSet<_>>().len()
         };
         let last = script.and_then(|script| script.calls.iter().map(|call| call.at).max());
-        let spec = RunSpec::of(plan);
-        let has_clients = spec.workload_program().is_none();
+        let has_clients = plan.workload_program().is_none();
         Size {
             operations: script.map(|script| script.calls.len()),
             injections: plan.injections.len(),
-            breakpoints: spec.virtual_lab().breakpoints().len(),
+            breakpoints: plan.virtual_lab.breakpoints().len(),
             nodes: plan.nodes,
             load: has_clients.then(|| ClientLoad {
                 clients: plan.clients,
@@ -345,7 +346,7 @@ fn guesses(found: Option<&Counterexample>, events: &[Event]) -> Vec<Vec<usize>> 
 #[cfg(test)]
 #[cfg(feature = "cli")]
 mod tests {
-    use testimony_engine::Draft;
+    use testimony_engine::Scenario;
 
     use super::*;
     use crate::running::planning;
@@ -357,7 +358,7 @@ mod tests {
             nemesis = 'none'
             system.start.command = ['server']
             system.workload = { command = 'work', model = 'kv' }";
-        let draft = Draft::from_toml(scenario).unwrap();
+        let draft = Scenario::from_toml(scenario).unwrap();
         let info = planning::targets::info(&draft).unwrap();
         let plan = planning::resolved(draft, &info, None).unwrap();
         let size = Size::of(&plan).to_string();

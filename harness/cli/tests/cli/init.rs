@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use prerequisites::skip_without;
-use testimony_engine::Draft;
+use testimony_engine::Scenario;
 
 use crate::example::{PYTHON, has_python};
 use crate::program::{Answer, file, text_of, typed};
@@ -99,7 +99,7 @@ fn the_schema_accepts_what_init_writes_and_every_scenario_of_the_repository() {
         files.push(format!("{target}.toml").into());
     }
     for text in toml_texts(Path::new(ROOT)) {
-        if Draft::from_toml(&text).is_ok() {
+        if Scenario::from_toml(&text).is_ok() {
             files.push(file(folder, &format!("{}.toml", files.len()), text));
         }
     }

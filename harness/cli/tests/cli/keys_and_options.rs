@@ -87,7 +87,7 @@ fn keys() -> impl Iterator<Item = KeyRow> {
 
 #[test]
 fn no_key_of_a_scenario_is_left_out_of_the_walk() {
-    let error = testimony_engine::Draft::from_toml("no-such-key = 1")
+    let error = testimony_engine::Scenario::from_toml("no-such-key = 1")
         .unwrap_err()
         .to_string();
     let (_, known) = error.split_once("expected").expect(&error);

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use prerequisites::skip_without;
-use testimony_engine::{Draft, Plan};
+use testimony_engine::{Plan, Scenario};
 use testimony_systems::{scenario, targets};
 
 use crate::example::{PYTHON, change, example_in_lab};
@@ -162,8 +162,8 @@ fn a_scenario_and_a_plan_of_the_first_release_keep_their_faults() {
     };
     let released = Plan::from_toml(&read("plan.toml")).expect("a plan");
     for name in ["scenario.toml", "plan.toml"] {
-        let draft = Draft::from_toml(&read(name)).expect("a scenario");
-        let info = scenario::info(draft.system.as_ref().expect("a system"), None);
+        let draft = Scenario::from_toml(&read(name)).expect("a scenario");
+        let info = scenario::info_in(draft.system.as_ref().expect("a system"), None, None);
         let plan = Plan::resolve(draft, &info).expect("a plan");
         assert_eq!(plan.injections, released.injections, "{name}");
     }

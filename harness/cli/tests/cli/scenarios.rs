@@ -171,10 +171,10 @@ fn a_placeholder_that_would_stay_text_is_refused() {
 
 #[test]
 fn a_percentage_out_of_range_is_refused_unless_its_plan_is_stored() {
-    use testimony_engine::{Draft, Plan};
+    use testimony_engine::{Plan, Scenario};
 
     let resolved = |text: &str| {
-        let draft = Draft::from_toml(text).unwrap();
+        let draft = Scenario::from_toml(text).unwrap();
         Plan::resolve(draft, &testimony_systems::bundled::raft::info())
     };
     for (kind, fault) in [("corrupt-links", "corrupt"), ("starve", "starve")] {

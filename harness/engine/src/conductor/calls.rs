@@ -10,7 +10,7 @@ use testimony_core::{Answer, Call, Function, Model, Value};
 
 use super::signal::{Command, Phase};
 use super::{Conductor, Purpose};
-use crate::plan::{CALL_GRACE, Plan, PlannedCall, RunSpec};
+use crate::plan::{CALL_GRACE, Plan, PlannedCall};
 use crate::units::nanos::Nanos;
 
 /// The calls that a plan lists.
@@ -28,13 +28,13 @@ pub(super) struct Calls {
 
 impl Calls {
     /// The calls that the plan lists. Returns `None` if the workload draws the calls.
-    pub(super) fn new(plan: &RunSpec) -> Option<Self> {
+    pub(super) fn new(plan: &Plan) -> Option<Self> {
         let script = plan.script.as_ref()?;
         let mut pending = script.calls.clone();
         pending.sort_by_key(|call| call.at);
         Some(Calls {
             probes: script.probes,
-            is_shrunk: plan.keys().shrunk,
+            is_shrunk: plan.keys.shrunk,
             has_final_reads: plan.has_final_reads(),
             has_served: false,
             pending: pending.into(),

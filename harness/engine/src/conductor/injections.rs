@@ -21,7 +21,7 @@ use crate::cluster::status::ClusterStatus;
 use crate::fault::action::{Action, Targets};
 use crate::fault::{DeclaredFaults, FaultKind, PlannedInjection, Unresolved};
 use crate::finding::Restarts;
-use crate::plan::{Plan, RunSpec};
+use crate::plan::Plan;
 use crate::recording::summary::{InjectionCounts, InjectionTrouble, Trouble};
 use crate::units::nanos::Nanos;
 use hold::Hold;
@@ -151,7 +151,7 @@ pub(super) struct Injections {
 
 impl Injections {
     /// Creates the state of a run in which no fault has been scheduled yet.
-    pub(super) fn new(plan: &RunSpec) -> Self {
+    pub(super) fn new(plan: &Plan) -> Self {
         Injections {
             nodes: plan.node_names(),
             verify_timeout: plan.verify_timeout,
@@ -171,7 +171,7 @@ impl Injections {
             stalled_since: None,
             is_held: false,
             allowed_restarts: Restarts::Any,
-            needs_restart: plan.keys().findings.needs_restart.clone(),
+            needs_restart: plan.keys.findings.needs_restart.clone(),
             outlived_writes: BTreeSet::new(),
             saving_nodes: BTreeSet::new(),
             too_soon: Vec::new(),
@@ -660,7 +660,7 @@ impl Injections {
 }
 
 /// Counts how many faults of each kind the plan lists.
-fn count_planned_by_kind(plan: &RunSpec) -> BTreeMap<FaultKind, InjectionCounts> {
+fn count_planned_by_kind(plan: &Plan) -> BTreeMap<FaultKind, InjectionCounts> {
     let mut counts: BTreeMap<FaultKind, InjectionCounts> = BTreeMap::new();
     for injection in &plan.injections {
         counts.entry(injection.kind).or_default().planned += 1;

@@ -12,7 +12,7 @@ use super::processes::OpenCall;
 use super::signal::{Command, Phase, Signal};
 use crate::cluster::node::{NodeName, ProcessId};
 use crate::finding::{Monitor, Required, Silence};
-use crate::plan::{Plan, RunSpec};
+use crate::plan::Plan;
 use crate::recording::summary::Recovery;
 
 /// Some clients of a workload only ever read.
@@ -22,8 +22,8 @@ const REDRAWS_MAX: u32 = 16;
 const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// The monitor for a plan, and the plan with enough time for the recovery that it requires.
-pub(super) fn prepare(spec: &RunSpec) -> (Plan, Monitor) {
-    let keys = spec.keys();
+pub(super) fn prepare(spec: &Plan) -> (Plan, Monitor) {
+    let keys = &spec.keys;
     let mut plan = Plan::clone(spec);
     let required = Required {
         recovery: keys.require_recovery.map(|limit| limit.min(RECOVERY_MAX)),

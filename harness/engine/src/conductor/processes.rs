@@ -6,7 +6,7 @@ use testimony_core::Call;
 
 use crate::chance::Chance;
 use crate::cluster::node::{NodeName, ProcessId};
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::units::nanos::Nanos;
 use crate::workload::steps::only_reads;
 
@@ -85,7 +85,7 @@ pub(super) struct Processes {
 }
 
 impl Processes {
-    pub(super) fn new(plan: &RunSpec) -> Self {
+    pub(super) fn new(plan: &Plan) -> Self {
         let slots = usize::try_from(plan.clients).expect("a checked number of clients");
         Processes {
             chance: Chance::new(plan.seed, "processes"),

@@ -2,13 +2,13 @@
 
 use testimony_core::{Call, Ending};
 
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::recording::summary::{Misread, RunSummary};
 use crate::scenario;
 
 /// The summary of a run that has not begun.
-pub(super) fn blank(plan: &RunSpec) -> RunSummary {
-    if let Some(workload) = &plan.keys().own_test.workload {
+pub(super) fn blank(plan: &Plan) -> RunSummary {
+    if let Some(workload) = &plan.keys.own_test.workload {
         let weights = workload
             .operations
             .iter()

@@ -12,7 +12,7 @@ use crate::chance::Chance;
 use crate::fault::PlannedInjection;
 use crate::hunt::Hunt;
 use crate::hunt::run::Run;
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::trigger::Strike;
 
 const STRIKES: [Strike; 7] = [
@@ -43,10 +43,10 @@ impl Hunt {
     #[doc(hidden)]
     pub fn continuation(
         &self,
-        original: &RunSpec,
+        original: &Plan,
         broken_after: Duration,
         attempt: u64,
-    ) -> Option<RunSpec> {
+    ) -> Option<Plan> {
         let run = Run {
             nodes: original.nodes,
             ..Run::new(self, original.seed)
@@ -55,7 +55,7 @@ impl Hunt {
         let allowed_faults = allowed_faults(&run)?;
 
         // Keep the faults that led to the breach, so that it happens again.
-        let mut plan = original.clone().into_plan();
+        let mut plan = original.clone();
         plan.injections.retain(|fault| fault.at <= broken_after);
 
         // Start the new faults soon, before the system repairs itself. The old ones may end then.
@@ -68,7 +68,7 @@ impl Hunt {
 
         // Leave the clients some time to notice the damage.
         plan.time = end_of(&plan.injections) + run.span(AFTERMATH);
-        RunSpec::try_from(plan).ok()
+        Some(plan)
     }
 }
 
@@ -97,7 +97,7 @@ fn end_faults_by(faults: &mut [PlannedInjection], deadline: Duration) {
 /// Draws a few faults from `start` on, and numbers them after those of `original`.
 fn draw_new_faults(
     run: &Run<'_>,
-    original: &RunSpec,
+    original: &Plan,
     allowed: &[Strike],
     start: Duration,
     chance: &mut Chance,
@@ -123,7 +123,7 @@ fn draw_new_faults(
 
 fn drawn_fault(
     run: &Run<'_>,
-    plan: &RunSpec,
+    plan: &Plan,
     strike: Strike,
     chance: &mut Chance,
 ) -> Option<PlannedInjection> {

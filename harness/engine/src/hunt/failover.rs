@@ -87,9 +87,9 @@ fn lightly_loaded_run(
     schedule: Vec<PlannedInjection>,
 ) -> Scenario {
     let mut run = scenario.clone();
-    run.draft.time = Some(end_of(&schedule) + GAP);
-    run.draft.rate.get_or_insert(usual.rate.div_ceil(4));
-    run.draft.injections = Some(schedule);
+    run.time = Some(end_of(&schedule) + GAP);
+    run.rate.get_or_insert(usual.rate.div_ceil(4));
+    run.injections = Some(schedule);
     run
 }
 

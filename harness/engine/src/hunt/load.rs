@@ -8,8 +8,9 @@ use testimony_core::{Function, Model};
 use super::dimensions::UpdateShare;
 use super::recipe::{CallMix, RunRecipe};
 use crate::chance::Chance;
-use crate::plan::draft::{Draft, WorkloadDraft};
-use crate::plan::{RunSpec, Scenario, TargetInfo};
+use crate::plan::Scenario;
+use crate::plan::draft::WorkloadDraft;
+use crate::plan::{Plan, TargetInfo};
 use crate::recording::summary::RunSummary;
 use crate::workload::{Mix, WorkloadKind, WorkloadParams};
 
@@ -80,7 +81,7 @@ pub(super) struct Load {
 }
 
 /// Whether a hunt may give its runs a `calm_rate`.
-fn allows_calm_rate(scenario: &Scenario, usual: &RunSpec) -> bool {
+fn allows_calm_rate(scenario: &Scenario, usual: &Plan) -> bool {
     // In real time a run costs its seconds, so fewer calls would gain nothing.
     let pays_for_calls = usual.lab_kind().row().has_interleavings;
 
@@ -93,7 +94,7 @@ fn allows_calm_rate(scenario: &Scenario, usual: &RunSpec) -> bool {
     let workload = usual.workload.name;
     let relies_on_rate = workload.model() == Model::Mutex
         || workload.is_transactional()
-        || (scenario.draft.rate.is_some() && !usual.can_only_read());
+        || (scenario.rate.is_some() && !usual.can_only_read());
 
     // The few calls around a fault would write and read only a small part of many keys.
     let has_many_keys = usual.workload.keys > CALM_KEYS_MAX;
@@ -104,10 +105,12 @@ fn allows_calm_rate(scenario: &Scenario, usual: &RunSpec) -> bool {
 impl Load {
     /// Works out which parts of the client load a hunt may vary, because neither the scenario nor
     /// the target fixes them. `usual` is the scenario's plan without any variation.
-    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
-        let draft = &scenario.draft;
+    pub(super) fn new(scenario: &Scenario, target: &TargetInfo, usual: &Plan) -> Self {
         let profile = target.profile_of(usual.mode.as_deref());
-        let user_keys = draft.workload.as_ref().and_then(|workload| workload.keys);
+        let user_keys = scenario
+            .workload
+            .as_ref()
+            .and_then(|workload| workload.keys);
 
         let others = WorkloadKind::all()
             .filter(|kind| kind.row().promise.is_none())
@@ -123,8 +126,8 @@ impl Load {
             usual_rate: usual.rate,
             pace: None,
             allows_calm_rate: allows_calm_rate(scenario, usual),
-            is_drawn: draft.script.is_none() && usual.workload_program().is_none(),
-            has_fixed_clients: profile.clients.is_some() || draft.script.is_some(),
+            is_drawn: scenario.script.is_none() && usual.workload_program().is_none(),
+            has_fixed_clients: profile.clients.is_some() || scenario.script.is_some(),
             has_fixed_keys: user_keys.or(profile.workload.keys).is_some(),
             others,
             may_watch,
@@ -161,7 +164,7 @@ impl Load {
     }
 
     /// Draws the rate, the clients and the workload, where the draft does not set them.
-    pub(super) fn draw(&self, draft: &mut Draft, recipe: RunRecipe, chance: &mut Chance) {
+    pub(super) fn draw(&self, draft: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
         match recipe.calls {
             CallMix::Usual => {}
             CallMix::Watches => {
@@ -183,12 +186,12 @@ impl Load {
     /// Lowers the rate of a run between its faults.
     pub(super) fn draw_calm_rate(&self, scenario: &mut Scenario, chance: &mut Chance) {
         let calm_rate = chance.log_uniform_u32_in(CALM_RATE);
-        if calm_rate < scenario.draft.rate.unwrap_or(self.usual_rate) {
+        if calm_rate < scenario.rate.unwrap_or(self.usual_rate) {
             scenario.keys.calm_rate = Some(calm_rate);
         }
     }
 
-    fn draw_rate_and_clients(&self, draft: &mut Draft, recipe: RunRecipe, chance: &mut Chance) {
+    fn draw_rate_and_clients(&self, draft: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
         let seconds = draft
             .time
             .and_then(|time| u32::try_from(time.as_secs()).ok());
@@ -218,7 +221,7 @@ impl Load {
 
     /// Picks at random what a run's clients do: the kind of workload, its number of keys and its
     /// mix of operations. Keys and a mix that the draft already has are kept.
-    fn draw_workload(&self, draft: &mut Draft, recipe: RunRecipe, chance: &mut Chance) {
+    fn draw_workload(&self, draft: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
         let drawn_rate = draft.rate.unwrap_or(self.usual_rate);
         let rate = drawn_rate.min(self.pace.unwrap_or(u32::MAX));
         let workload = draft.workload.get_or_insert_default();
@@ -269,24 +272,23 @@ fn may_switch_to(
     kind: WorkloadKind,
     scenario: &Scenario,
     target: &TargetInfo,
-    usual: &RunSpec,
+    usual: &Plan,
 ) -> bool {
     if kind == usual.workload.name || has_fixed_workload(scenario, target, usual) {
         return false;
     }
     let mut switched = scenario.clone();
-    switched.draft.workload.get_or_insert_default().name = Some(kind);
-    switched.resolve(target).is_ok()
+    switched.workload.get_or_insert_default().name = Some(kind);
+    Plan::resolve(switched, target).is_ok()
 }
 
 /// Whether there are settings or promises that may hold for the usual workload only.
-fn has_fixed_workload(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> bool {
-    scenario.draft.workload.is_some()
-        || scenario.draft.script.is_some()
+fn has_fixed_workload(scenario: &Scenario, target: &TargetInfo, usual: &Plan) -> bool {
+    scenario.workload.is_some()
+        || scenario.script.is_some()
         || target.profile_of(usual.mode.as_deref()).workload != WorkloadDraft::default()
-        || usual.promise().is_some()
-        || usual.isolation().is_some()
-        || usual.level().is_some()
+        || usual.weaker_promise().is_some()
+        || usual.workload.name.is_transactional()
 }
 
 /// Removes all operations but reads and appends from `mix`.

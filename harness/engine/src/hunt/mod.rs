@@ -24,12 +24,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::fault::FaultKind;
-use crate::plan::draft::{Draft, NemesisDraft};
+use crate::plan::Scenario;
+use crate::plan::draft::NemesisDraft;
 use crate::plan::{
-    Choices, HuntCount, HuntKeys, KnownFinding, Plan, PlanError, RunProfile, RunSpec, Scenario,
-    TargetInfo,
+    Choices, HuntCount, HuntKeys, KnownFinding, Plan, PlanError, RunProfile, TargetInfo,
 };
-use crate::units::pattern::LinePattern;
 use crate::workload::WorkloadKind;
 use bounds::Bounds;
 use bounds::repertoire::Repertoire;
@@ -61,14 +60,12 @@ pub struct Hunt {
     scenario: Scenario,
     target: TargetInfo,
     /// The plan that the scenario gives without a hunt, which has the defaults of its keys.
-    usual: RunSpec,
+    usual: Plan,
     /// The size of a small cluster: three, unless the scenario or the target needs another. Among
     /// three nodes, each vote counts.
     small_cluster_nodes: u32,
     keys: HuntKeys,
     wishes: Wishes,
-    /// The entries of `hunt.known` that are only a pattern.
-    known_patterns: Vec<LinePattern>,
     load: Load,
     offered: OfferedWorkloads,
     repertoire: Repertoire,
@@ -87,20 +84,19 @@ impl Hunt {
     /// # Errors
     /// If the scenario describes no possible run, or its `[hunt]` section is invalid.
     pub fn new(
-        scenario: Draft,
+        mut scenario: Scenario,
         mut target: TargetInfo,
         choices: Choices,
     ) -> Result<Hunt, PlanError> {
         // Hide what is known about the target's bugs, so that the search has to find them unaided.
         Hunt::blind(&mut target);
-        let mut scenario = Scenario::from_draft(scenario);
         scenario.register_custom_faults_and_workload(&mut target);
         let mut hunt_config = take_hunt_section(&mut scenario)?;
         let wishes = Wishes::new(&scenario, &hunt_config);
 
         // Plan one run without variations, to learn the defaults. Any fixed seed will do.
-        scenario.draft.seed = Some(0);
-        let baseline = scenario.clone().resolve(&target)?;
+        scenario.seed = Some(0);
+        let baseline = Plan::resolve(scenario.clone(), &target)?;
 
         // Many runs have faults that are meant to be too short, so only the hunt owes a failover.
         scenario.keys.require_failover = Some(false);
@@ -116,12 +112,11 @@ impl Hunt {
         let allowed_faults = Repertoire::new(&scenario, &target, &baseline);
 
         let hunt = Hunt {
-            known_patterns: patterns_of_known_findings(&hunt_config),
             small_cluster_nodes,
             wishes,
             load: Load::new(&scenario, &target, &baseline),
             offered: OfferedWorkloads::new(&scenario, &target, &baseline)?,
-            bounds: Bounds::new(&scenario.draft, &allowed_faults),
+            bounds: Bounds::new(&scenario, &allowed_faults),
             repertoire: allowed_faults,
             scenario,
             target,
@@ -143,7 +138,7 @@ impl Hunt {
         self.check_sizes()?;
         let mut with_all_choices = self.scenario.clone();
         self.choose_settings(&mut with_all_choices, 100, 0);
-        with_all_choices.resolve(&self.target)?;
+        Plan::resolve(with_all_choices, &self.target)?;
         Ok(())
     }
 
@@ -152,27 +147,29 @@ impl Hunt {
     fn small_cluster_size(
         scenario: &Scenario,
         target: &TargetInfo,
-        usual: &RunSpec,
+        usual: &Plan,
         sizes: &[u32],
     ) -> u32 {
-        let draft = &scenario.draft;
         let profile = target.profile_of(usual.mode.as_deref());
 
         let nearest_to_three = sizes.iter().copied().min_by_key(|nodes| nodes.abs_diff(3));
         // Listed faults that take a minority of the usual nodes could take a majority of fewer.
-        let nodes_of_listed_faults = draft.injections.as_ref().map(|_| usual.nodes);
-        let given_nodes = draft.nodes.or(nearest_to_three).or(nodes_of_listed_faults);
+        let nodes_of_listed_faults = scenario.injections.as_ref().map(|_| usual.nodes);
+        let given_nodes = scenario
+            .nodes
+            .or(nearest_to_three)
+            .or(nodes_of_listed_faults);
         let mut small = scenario.clone();
-        small.draft.nodes = given_nodes.or(profile.nodes).or(Some(3));
-        small.resolve(target).map_or(usual.nodes, |plan| plan.nodes)
+        small.nodes = given_nodes.or(profile.nodes).or(Some(3));
+        Plan::resolve(small, target).map_or(usual.nodes, |plan| plan.nodes)
     }
 
     fn check_sizes(&self) -> Result<(), PlanError> {
         self.keys.nodes.iter().try_for_each(|nodes| {
             let mut scenario = self.scenario.clone();
-            scenario.draft.nodes = Some(*nodes);
-            scenario.draft.nemesis = Some(NemesisDraft::only([]));
-            scenario.resolve(&self.target).map(drop)
+            scenario.nodes = Some(*nodes);
+            scenario.nemesis = Some(NemesisDraft::only([]));
+            Plan::resolve(scenario, &self.target).map(drop)
         })
     }
 
@@ -217,7 +214,7 @@ impl Hunt {
     /// scenario that sets its rate or makes its own calls keeps them.
     #[doc(hidden)]
     pub fn set_pace(&mut self, pace: u32) {
-        if self.load.is_drawn && self.scenario.draft.rate.is_none() {
+        if self.load.is_drawn && self.scenario.rate.is_none() {
             self.load.pace = Some(pace.max(1));
         }
     }
@@ -234,11 +231,6 @@ impl Hunt {
         &self.keys.at_least
     }
 
-    /// Those of the [known findings](Self::known_findings) that are only a pattern.
-    pub fn known_causes(&self) -> &[LinePattern] {
-        &self.known_patterns
-    }
-
     /// The workloads that the hunt's runs may have. There are none if a program makes the calls.
     #[doc(hidden)]
     pub fn workloads(&self) -> Vec<WorkloadKind> {
@@ -252,7 +244,7 @@ impl Hunt {
 
     /// The kinds of faults that the hunt's runs may have.
     pub fn fault_kinds(&self) -> Vec<FaultKind> {
-        if let Some(listed) = &self.scenario.draft.injections {
+        if let Some(listed) = &self.scenario.injections {
             let kinds = BTreeSet::from_iter(listed.iter().map(|injection| injection.kind));
             return Vec::from_iter(kinds);
         }
@@ -268,7 +260,7 @@ impl Hunt {
     /// Whether a seed's place in its [round](Self::ROUND) decides how long its run is.
     #[doc(hidden)]
     pub fn has_lengths(&self) -> bool {
-        let draft = &self.scenario.draft;
+        let draft = &self.scenario;
         let is_fixed = draft.time.is_some() || draft.injections.is_some() || draft.script.is_some();
         !is_fixed && !self.is_simulated()
     }
@@ -289,10 +281,8 @@ impl Hunt {
     ///
     /// # Errors
     /// If the scenario limits the times of faults, and no schedule fits into the seed's run.
-    pub fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
-        Run::new(&self.with_timeouts_of(seed), seed)
-            .scenario()
-            .map(Draft::from)
+    pub fn draft(&self, seed: u64) -> Result<Scenario, PlanError> {
+        Run::new(&self.with_timeouts_of(seed), seed).scenario()
     }
 
     /// The run of a seed, drawn from the other kinds of faults. It may still have those of these
@@ -305,7 +295,7 @@ impl Hunt {
         &self,
         seed: u64,
         kinds: &BTreeSet<FaultKind>,
-    ) -> Result<Draft, PlanError> {
+    ) -> Result<Scenario, PlanError> {
         let mut hunt = self.clone();
         hunt.leave_out(kinds);
         hunt.draft(seed)
@@ -336,10 +326,10 @@ impl Hunt {
     }
 
     /// Lowers the rate of a run to the pace of a slow system, and lengthens the run to match.
-    fn fit_to_pace(&self, draft: &mut Draft) {
+    fn fit_to_pace(&self, draft: &mut Scenario) {
         let Some(pace) = self.load.pace else { return };
         draft.rate = Some(draft.rate.unwrap_or(self.usual.rate).min(pace));
-        if self.scenario.draft.time.is_none() {
+        if self.scenario.time.is_none() {
             let time = draft.time.unwrap_or(self.usual.time);
             draft.time = Some(time.max(self.load.time_needed()));
         }
@@ -348,14 +338,14 @@ impl Hunt {
     /// Whether the hunt may add triggers. Listed injections are all the faults that a scenario
     /// wants.
     fn may_add_triggers(&self) -> bool {
-        self.scenario.draft.injections.is_none()
+        self.scenario.injections.is_none()
     }
 
     /// Lets late faults postpone the schedule of a simulation whose scenario requires gaps. A fault
     /// that waits for a leader or a vote ends late, and the next would otherwise come too close to
     /// it.
     fn keep_simulated_gaps(&self, scenario: &mut Scenario) {
-        let mut planned = scenario.draft.injections.iter().flatten();
+        let mut planned = scenario.injections.iter().flatten();
         if self.is_simulated() && self.bounds.keep_faults_apart() && planned.next().is_some() {
             scenario.keys.sim.stretch = true;
         }
@@ -384,7 +374,7 @@ fn take_hunt_section(scenario: &mut Scenario) -> Result<HuntKeys, PlanError> {
 /// Makes drawn faults keep their distance from an excuse, so that some time is left to judge.
 fn leave_time_to_judge_between_faults(scenario: &mut Scenario) {
     let findings = &mut scenario.keys.findings;
-    if !findings.excuses.is_empty() && scenario.draft.injections.is_none() {
+    if !findings.excuses.is_empty() && scenario.injections.is_none() {
         findings.spaced = true;
     }
 }
@@ -397,23 +387,10 @@ fn merge_choices(
     scenario: &Scenario,
     profile: &RunProfile,
 ) {
-    let draft = &scenario.draft;
-    choices.retain(|name, _| {
-        !draft.settings.contains_key(name) && !profile.settings.contains_key(name)
-    });
+    choices.retain(|name, _| !scenario.has_setting(name) && !profile.settings.contains_key(name));
     choices.append(&mut config.settings);
     config.settings = choices;
-    if draft.nodes.is_some() {
+    if scenario.nodes.is_some() {
         config.nodes.clear();
     }
-}
-
-/// The entries of `hunt.known` that are only a pattern.
-fn patterns_of_known_findings(config: &HuntKeys) -> Vec<LinePattern> {
-    config
-        .known
-        .iter()
-        .filter_map(KnownFinding::bare_pattern)
-        .cloned()
-        .collect()
 }

@@ -10,6 +10,7 @@ use super::recipe::{CallMix, Length, RunRecipe, StrikeAt, TIME_MAX};
 use super::{Hunt, failover};
 use crate::chance::Chance;
 use crate::fault::FaultKind;
+use crate::plan::Plan;
 use crate::plan::draft::NemesisDraft;
 use crate::plan::{PlanError, Scenario};
 use crate::trigger::Strike;
@@ -67,14 +68,14 @@ impl<'a> Run<'a> {
             seed,
             recipe,
             nodes: nodes(hunt, sizes, seed),
-            time: hunt.scenario.draft.time.unwrap_or(default_time),
+            time: hunt.scenario.time.unwrap_or(default_time),
             weighted_fault,
         };
         if weighted_fault.is_some_and(|kind| run.nodes < kind.nodes_min()) {
             run.nodes = hunt.largest_size();
         }
         run.replace_impossible_choices();
-        if hunt.scenario.draft.time.is_none() {
+        if hunt.scenario.time.is_none() {
             run.time = run.time_for_recipe().max(time_needed);
         }
         run
@@ -119,7 +120,7 @@ impl<'a> Run<'a> {
     /// Replaces each choice of the recipe that the scenario rules out by a common one.
     fn replace_impossible_choices(&mut self) {
         // A scenario that chooses its faults has them in every run.
-        let draft = &self.hunt.scenario.draft;
+        let draft = &self.hunt.scenario;
         let has_chosen_faults = draft.injections.is_some() || draft.nemesis.is_some();
         if has_chosen_faults && self.recipe.dimensions.kinds == Kinds::None {
             self.recipe.dimensions.kinds = Kinds::Moderate;
@@ -236,7 +237,7 @@ impl<'a> Run<'a> {
     pub(super) fn scenario(&self) -> Result<Scenario, PlanError> {
         let style = self.recipe.opening.row();
         let mut scenario = self.hunt.scenario.clone();
-        scenario.draft.seed = Some(self.seed);
+        scenario.seed = Some(self.seed);
         self.set_duration_and_warm_up(&mut scenario);
 
         // Some styles of run keep the default cluster size, load and settings.
@@ -249,11 +250,11 @@ impl<'a> Run<'a> {
 
         // Add the faults, and adjust the run to the system's speed and the user's limits.
         if self.recipe.dimensions.kinds == Kinds::None {
-            scenario.draft.nemesis = Some(NemesisDraft::only([]));
+            scenario.nemesis = Some(NemesisDraft::only([]));
         } else {
             (style.draw)(self, &mut scenario);
         }
-        self.hunt.fit_to_pace(&mut scenario.draft);
+        self.hunt.fit_to_pace(&mut scenario);
         self.lengthen_schedule(&mut scenario);
         self.fit_schedule(&mut scenario)?;
 
@@ -269,26 +270,24 @@ impl<'a> Run<'a> {
     /// Sets how long the run lasts, unless the scenario lists its faults or calls. Their times were
     /// written for the usual run.
     fn set_duration_and_warm_up(&self, scenario: &mut Scenario) {
-        let draft = &mut scenario.draft;
-        if draft.injections.is_some() || draft.script.is_some() {
+        if scenario.injections.is_some() || scenario.script.is_some() {
             return;
         }
-        draft.time = Some(self.time);
+        scenario.time = Some(self.time);
         if self.recipe.length == Length::Short || !self.recipe.is_steady {
-            draft.warm_up.get_or_insert(SHORT_WARM_UP);
+            scenario.warm_up.get_or_insert(SHORT_WARM_UP);
         }
     }
 
     /// Gives the scenario this run's number of nodes, and a random client load.
     fn vary_cluster_size_and_load(&self, scenario: &mut Scenario) {
-        let draft = &mut scenario.draft;
-        draft.nodes = Some(self.nodes);
+        scenario.nodes = Some(self.nodes);
         let chance = &mut self.chance("hunt load");
-        self.hunt.load.draw(draft, self.recipe, chance);
+        self.hunt.load.draw(scenario, self.recipe, chance);
         if self.recipe.calls == CallMix::Other
             && let Some(further) = self.further_workload()
         {
-            draft.workload = Some(further);
+            scenario.workload = Some(further);
         }
     }
 
@@ -300,7 +299,7 @@ impl<'a> Run<'a> {
 
         // A cluster that can no longer change its members shows that only if a request lasts.
         if self.allows(Strike::Remove) || self.allows(Strike::Replace) {
-            scenario.draft.verify_timeout.get_or_insert(timeout);
+            scenario.verify_timeout.get_or_insert(timeout);
         }
     }
 
@@ -314,17 +313,16 @@ impl<'a> Run<'a> {
 
     /// Lengthens a run whose faults all come from its nemesis, until that plans enough of them.
     fn lengthen_schedule(&self, scenario: &mut Scenario) {
-        let has_other_faults =
-            scenario.draft.injections.is_some() || !scenario.keys.triggers.is_empty();
+        let has_other_faults = scenario.injections.is_some() || !scenario.keys.triggers.is_empty();
         if has_other_faults || !self.hunt.has_lengths() {
             return;
         }
 
-        while let Ok(plan) = scenario.clone().resolve(&self.hunt.target)
+        while let Ok(plan) = Plan::resolve(scenario.clone(), &self.hunt.target)
             && (1..FAULTS_MIN).contains(&plan.injections.len())
             && plan.time < TIME_MAX
         {
-            scenario.draft.time = Some((plan.time * 3 / 2).min(TIME_MAX));
+            scenario.time = Some((plan.time * 3 / 2).min(TIME_MAX));
         }
     }
 
@@ -333,13 +331,13 @@ impl<'a> Run<'a> {
     /// `overlap` is a chance.
     fn fit_schedule(&self, scenario: &mut Scenario) -> Result<(), PlanError> {
         let bounds = &self.hunt.bounds;
-        if scenario.draft.injections.is_none() && !bounds.are_unrestricted() {
-            let plan = scenario.clone().resolve(&self.hunt.target)?;
+        if scenario.injections.is_none() && !bounds.are_unrestricted() {
+            let plan = Plan::resolve(scenario.clone(), &self.hunt.target)?;
             let fitted = bounds.fit_injections(plan.injections.clone(), plan.time);
-            scenario.draft.injections = Some(fitted);
+            scenario.injections = Some(fitted);
             // Keep the plan's `[tempo]`: without it, listed faults would not be prolonged to the
             // failover time.
-            scenario.keys.tempo.clone_from(&plan.keys().tempo);
+            scenario.keys.tempo.clone_from(&plan.keys.tempo);
         }
         self.hunt.keep_simulated_gaps(scenario);
         Ok(())

@@ -63,7 +63,7 @@ impl Run<'_> {
         /// time for an election, or the clients would complete nothing.
         const SPARSE_GAPS: RangeInclusive<u64> = 500..=2_000;
 
-        let user_settings = self.hunt.scenario.draft.nemesis.clone();
+        let user_settings = self.hunt.scenario.nemesis.clone();
         let available_kinds = self.hunt.repertoire.kinds(self.nodes);
         if available_kinds.is_empty() {
             return user_settings;
@@ -154,7 +154,7 @@ impl Run<'_> {
     }
 
     fn named_nemesis(&self) -> NemesisDraft {
-        self.hunt.scenario.draft.nemesis.clone().unwrap_or_default()
+        self.hunt.scenario.nemesis.clone().unwrap_or_default()
     }
 }
 

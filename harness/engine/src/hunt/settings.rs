@@ -19,8 +19,8 @@ use super::run::Run;
 use crate::chance::Chance;
 use crate::fault::FaultKind;
 use crate::labs::NodeSource;
-use crate::plan::draft::Draft;
-use crate::plan::{DrawRoom, RunSpec, Scenario, Values, draw_keys, drawn_values};
+use crate::plan::Scenario;
+use crate::plan::{DrawRoom, Plan, Values, draw_keys, drawn_values};
 use crate::scenario::secrets::placeholder;
 use debts::Dealt;
 
@@ -67,7 +67,7 @@ impl Hunt {
         self.promises = promises;
 
         // Times that the scenario gives were written for the target's usual failover.
-        let draft = &self.scenario.draft;
+        let draft = &self.scenario;
         let mut names = self.promises.quick_failover.keys();
         let has_own_times = self.keys.failover.is_some()
             || !self.has_lengths()
@@ -96,13 +96,13 @@ impl Hunt {
 
     /// Has the target elect as soon as it can. Faults last some failovers each, so more of them
     /// then fit into a second.
-    pub(super) fn quicken_failover(&self, draft: &mut Draft) {
+    pub(super) fn quicken_failover(&self, draft: &mut Scenario) {
         draft.settings.extend(self.promises.quick_failover.clone());
     }
 
     /// Everything that a hunt might vary in the system and its lab, with its value in this plan.
     /// Declared secrets are left out, and `${NAME}` stands for a value from the environment.
-    pub fn settings_in(&self, plan: &RunSpec) -> BTreeMap<String, String> {
+    pub fn settings_in(&self, plan: &Plan) -> BTreeMap<String, String> {
         let mut all = plan.listed_settings();
         all.extend(plan.variables());
         for name in plan.names_from_environment() {
@@ -118,7 +118,7 @@ impl Hunt {
 
     /// The keys of the clients' load in which this plan differs from the scenario's usual one.
     #[doc(hidden)]
-    pub fn drawn_load(&self, plan: &RunSpec) -> BTreeMap<String, String> {
+    pub fn drawn_load(&self, plan: &Plan) -> BTreeMap<String, String> {
         let usual = load_in(&self.usual);
         let drawn = load_in(plan).into_iter().zip(usual);
         drawn
@@ -129,14 +129,13 @@ impl Hunt {
 
     /// Draws each declared setting and variable with a chance of so many `percent`.
     pub(super) fn choose_settings(&self, scenario: &mut Scenario, percent: u32, seed: u64) {
-        let draft = &mut scenario.draft;
         let chance = &mut Chance::new(seed, "hunt settings");
         for (name, choices) in &self.keys.settings {
             let is_unpromised =
-                self.promises.settings_that_need_clocks.contains(name) && may_skew_clocks(draft);
+                self.promises.settings_that_need_clocks.contains(name) && may_skew_clocks(scenario);
             let drawn = (chance.percent(percent) && !is_unpromised).then(|| choices.draw(chance));
             if !is_unpromised && let Some(value) = self.dealt_or(drawn, name, choices, seed) {
-                draft.settings.insert(name.clone(), value);
+                scenario.set(name, value);
             }
         }
         for (name, choices) in &self.keys.variables {
@@ -172,7 +171,7 @@ impl Run<'_> {
     /// Draws the settings of the system and of its lab. The scenario must have its faults already.
     pub(super) fn draw_settings(&self, scenario: &mut Scenario) {
         let hunt = self.hunt;
-        hunt.quicken_failover(&mut scenario.draft);
+        hunt.quicken_failover(scenario);
         hunt.choose_settings(scenario, SETTING_DRAWN, self.seed);
         let recipe = self.recipe;
         let room = DrawRoom {
@@ -188,13 +187,13 @@ impl Run<'_> {
 }
 
 /// Each key of the clients' load that a hunt may draw, with its value in this plan.
-fn load_in(plan: &RunSpec) -> [(&'static str, String); 8] {
+fn load_in(plan: &Plan) -> [(&'static str, String); 8] {
     let workload = &plan.workload;
     let weights = workload.mix.weights();
     let made = weights.iter().filter(|(_, weight)| *weight > 0);
     let mix = Vec::from_iter(made.map(|(f, weight)| format!("{} = {weight}", f.name())));
-    let calm_rate = plan.keys().calm_rate.map(|rate| rate.to_string());
-    let updates_until = plan.keys().updates_until.map(crate::span::format);
+    let calm_rate = plan.keys.calm_rate.map(|rate| rate.to_string());
+    let updates_until = plan.keys.updates_until.map(crate::span::format);
     [
         ("clients", plan.clients.to_string()),
         ("subscribers", plan.subscribers().to_string()),
@@ -207,7 +206,7 @@ fn load_in(plan: &RunSpec) -> [(&'static str, String); 8] {
     ]
 }
 
-fn may_skew_clocks(draft: &Draft) -> bool {
+fn may_skew_clocks(draft: &Scenario) -> bool {
     let skew = FaultKind::ClockSkew;
     let kinds = draft
         .nemesis

@@ -22,6 +22,15 @@ pub enum PlanError {
         /// The plan's version.
         version: u32,
     },
+    /// A file that has to be a plan leaves a key open.
+    #[error("missing field `{key}`: a plan has every key, and only a scenario may leave one out")]
+    Incomplete {
+        /// The key.
+        key: &'static str,
+    },
+    /// A file that has to be a plan leaves its faults open.
+    #[error("a plan lists its `injections`, and only a scenario may have a `nemesis`")]
+    Undrawn,
     /// No seed was given.
     #[error("the plan has no seed: give one with --seed or `seed = 42`")]
     NoSeed,

@@ -3,11 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::draft::{Draft, NemesisDraft, WorkloadDraft};
-use super::spec::{RunSpec, own_test};
-use super::{
-    Plan, PlanError, PlannedInjection, RunProfile, Scenario, TargetInfo, Tempo, VERSION, compat,
-};
+use super::draft::{NemesisDraft, WorkloadDraft};
+use super::tables::own_test;
+use super::{Plan, PlanError, PlannedInjection, RunProfile, Scenario, TargetInfo, Tempo, VERSION};
 use crate::cluster::place::ClientPlace;
 use crate::fault::{Fault, FaultKind};
 use crate::finding::TakeAway;
@@ -25,31 +23,51 @@ const DEFAULT_RATE: u32 = 200;
 /// comes more often than any built-in kind.
 const DECLARED_WEIGHT: u32 = 6;
 
-impl Scenario {
-    /// Turns the scenario into a complete plan for `target`: fills in the defaults, draws the
-    /// schedule of faults, and checks that the run is possible. [`Plan::resolve`] is the untyped
-    /// form.
-    pub(crate) fn resolve(mut self, target: &TargetInfo) -> Result<RunSpec, PlanError> {
-        self.check_readable()?;
+impl Plan {
+    /// Fills the gaps of `scenario`: from the profiles of the target, its mode and the bug (that of
+    /// the bug only if the user chose no nemesis), and else with the usual values. Draws the
+    /// schedule from the seed, unless injections are listed.
+    ///
+    /// # Errors
+    /// If a word is unknown to the target, a size is impossible, or an injection is.
+    pub fn resolve(mut scenario: Scenario, target: &TargetInfo) -> Result<Plan, PlanError> {
         let mut target = target.clone();
-        self.register_custom_faults_and_workload(&mut target);
+        scenario.register_custom_faults_and_workload(&mut target);
 
-        let (name, mode) = target_and_mode(&self.draft, &target)?;
-        let profile = profile(&self.draft, mode.as_deref(), &target)?;
-        let plan = self.plan_with_defaults(name, mode, &profile, &target)?;
+        let (name, mode) = target_and_mode(&scenario, &target)?;
+        let profile = profile(&scenario, mode.as_deref(), &target)?;
+        let mut plan = scenario.plan_with_defaults(name, mode, &profile, &target)?;
 
-        // Every stored plan names its version, so a draft without one is new.
-        let is_new = self.draft.version.is_none();
-        let mut spec = self.spec_with(plan)?.fit_virtual_lab(is_new);
-        spec.validate()?;
-        spec.check_own()?;
-        spec.check_own_test(target.leaderless)?;
+        // Every stored plan names its version, so a scenario without one is new.
+        plan.fit_virtual_lab(scenario.version.is_none());
+        plan.validate()?;
+        plan.check_own()?;
+        plan.check_own_test(target.leaderless)?;
 
-        self.schedule_faults(&mut spec, &profile, &target)?;
-        self.check_scheduled_plan(&spec, &target)?;
-        Ok(spec)
+        scenario.schedule_faults(&mut plan, &profile, &target)?;
+        scenario.check_scheduled_plan(&plan, &target)?;
+        Ok(plan)
     }
 
+    /// Keeps of `[virtual]` what has a meaning in the plan's lab. A plan for real processes keeps
+    /// the variables that its programs need, for a later search in the virtual lab.
+    fn fit_virtual_lab(&mut self, is_new: bool) {
+        let lab = self.lab_kind();
+        if lab.row().has_interleavings {
+            let has_exits = self.declared_faults().iter().any(|(_, fault)| fault.exits);
+            if is_new {
+                self.virtual_lab.switch_on_for_new_plan(has_exits);
+            }
+            return;
+        }
+        let written = std::mem::take(&mut self.virtual_lab);
+        if !lab.is_simulated() {
+            self.virtual_lab.inherit = written.inherit;
+        }
+    }
+}
+
+impl Scenario {
     /// Builds a test plan from the user's configuration. A value that the user left out comes from
     /// the `profile` of the system under test, or else from a built-in default.
     fn plan_with_defaults(
@@ -59,40 +77,41 @@ impl Scenario {
         profile: &RunProfile,
         target: &TargetInfo,
     ) -> Result<Plan, PlanError> {
-        let config = &self.draft;
-        let node_count = config.nodes.or(profile.nodes).or(listed_nodes(self));
-        let recovery = config.recovery.or(profile.recovery);
+        let node_count = self.nodes.or(profile.nodes).or(listed_nodes(self));
+        let recovery = self.recovery.or(profile.recovery);
 
         Ok(Plan {
             version: VERSION,
-            seed: config.seed.ok_or(PlanError::NoSeed)?,
+            seed: self.seed.ok_or(PlanError::NoSeed)?,
             target: target_name,
             mode,
-            lab: lab(config, target)?,
+            lab: lab(self, target)?,
             nodes: node_count.unwrap_or(DEFAULT_NODES),
-            clients: config
-                .clients
-                .or(profile.clients)
-                .unwrap_or(DEFAULT_CLIENTS),
+            clients: self.clients.or(profile.clients).unwrap_or(DEFAULT_CLIENTS),
             clients_at: clients_at(self, profile, target)?,
-            rate: config.rate.or(profile.rate).unwrap_or(DEFAULT_RATE),
-            warm_up: config.warm_up.unwrap_or(Duration::from_secs(2)),
-            time: config.time.unwrap_or(Duration::from_secs(30)),
+            rate: self.rate.or(profile.rate).unwrap_or(DEFAULT_RATE),
+            warm_up: self.warm_up.unwrap_or(Duration::from_secs(2)),
+            time: self.time.unwrap_or(Duration::from_secs(30)),
             recovery: recovery.unwrap_or(Duration::from_secs(15)),
-            final_reads: config.final_reads.unwrap_or(Duration::from_secs(10)),
-            call_timeout: config.call_timeout.unwrap_or(Duration::from_secs(1)),
-            verify_timeout: config.verify_timeout.unwrap_or(Duration::from_secs(5)),
-            start_wait: config.start_wait.unwrap_or(Duration::from_secs(1)),
+            final_reads: self.final_reads.unwrap_or(Duration::from_secs(10)),
+            call_timeout: self.call_timeout.unwrap_or(Duration::from_secs(1)),
+            verify_timeout: self.verify_timeout.unwrap_or(Duration::from_secs(5)),
+            start_wait: self.start_wait.unwrap_or(Duration::from_secs(1)),
             settings: settings(self, profile, target)?,
-            workload: workload(config, profile, target)?,
-            bug: config.bug.clone(),
-            program: config.program.clone(),
-            site_delays: config.site_delays,
-            external: config.external.clone(),
-            script: config.script.clone(),
+            workload: workload(self, profile, target)?,
+            bug: self.bug.clone(),
+            program: self.program.clone(),
+            site_delays: self.site_delays,
+            external: self.external.clone(),
+            script: self.script.clone(),
+            promise: self.parse_promise()?,
+            isolation: self.isolation.clone(),
+            level: self.parse_level()?,
+            keys: self.keys.clone(),
+            system: self.system.clone(),
+            virtual_lab: self.virtual_lab.clone().unwrap_or_default(),
 
             // The caller fills these in.
-            system: None,
             injections: Vec::new(),
         })
     }
@@ -100,12 +119,12 @@ impl Scenario {
     /// Adds to `spec` the faults that the user has listed, or else a random schedule.
     fn schedule_faults(
         &self,
-        spec: &mut RunSpec,
+        spec: &mut Plan,
         profile: &RunProfile,
         target: &TargetInfo,
     ) -> Result<(), PlanError> {
-        let chosen = self.draft.nemesis.as_ref();
-        spec.plan.injections = match self.draft.injections.clone() {
+        let chosen = self.nemesis.as_ref();
+        spec.injections = match self.injections.clone() {
             Some(listed) => numbered(listed),
             None => spec.draw(chosen, &self.chosen_faults, &profile.nemesis, target)?,
         };
@@ -113,7 +132,7 @@ impl Scenario {
         spec.check_updates_until()?;
 
         // Faults follow the measured failover only if the user has not chosen their lengths.
-        if !sets_fault_durations(&self.draft) {
+        if !sets_fault_durations(&self) {
             spec.measure_tempo();
         }
         self.settle_failover(spec, profile, target);
@@ -127,29 +146,27 @@ impl Scenario {
 
     /// Writes into the plan whether its run owes a failover, and whether its faults wait for that.
     /// A plan lists its faults, so it could not be told from one whose user has timed them.
-    fn settle_failover(&self, spec: &mut RunSpec, profile: &RunProfile, target: &TargetInfo) {
-        let is_drawn = self.draft.injections.is_none();
+    fn settle_failover(&self, spec: &mut Plan, profile: &RunProfile, target: &TargetInfo) {
+        let is_drawn = self.injections.is_none();
         let is_usual = is_drawn && !self.has_fixed_leader(profile) && !spec.injections.is_empty();
         let has_rivals = !target.leaderless && spec.nodes > 1;
         let is_required = has_rivals && self.keys.require_failover.unwrap_or(is_usual);
 
         // The profile of a planted bug has chosen its lengths too.
         let may_wait = if is_drawn {
-            !sets_fault_durations(&self.draft) && self.draft.bug.is_none()
+            !sets_fault_durations(&self) && self.bug.is_none()
         } else {
             self.keys.awaits_failover
         };
-        spec.change_keys(|keys| {
-            keys.require_failover = is_required.then_some(true);
-            keys.awaits_failover = is_required && may_wait;
-        });
+        spec.keys.require_failover = is_required.then_some(true);
+        spec.keys.awaits_failover = is_required && may_wait;
     }
 
     /// Validates a plan again now that it has its faults, and checks that the target supports them.
-    fn check_scheduled_plan(&self, spec: &RunSpec, target: &TargetInfo) -> Result<(), PlanError> {
+    fn check_scheduled_plan(&self, spec: &Plan, target: &TargetInfo) -> Result<(), PlanError> {
         spec.validate()?;
         // A stored plan names both its version and `start_wait`, and a scenario hardly ever does.
-        let is_stored_plan = self.draft.version.is_some() && self.draft.start_wait.is_some();
+        let is_stored_plan = self.version.is_some() && self.start_wait.is_some();
         if !is_stored_plan {
             spec.check_unstored()?;
         }
@@ -164,14 +181,14 @@ impl Scenario {
 }
 
 /// Whether the user has chosen how long faults last.
-fn sets_fault_durations(draft: &Draft) -> bool {
+fn sets_fault_durations(draft: &Scenario) -> bool {
     let nemesis = draft.nemesis.as_ref();
     draft.injections.is_some()
         || nemesis
             .is_some_and(|nemesis| nemesis.duration.is_some() || !nemesis.durations.is_empty())
 }
 
-impl RunSpec {
+impl Plan {
     /// Generates the random schedule of faults (crashes, partitions and so on) for one test run.
     fn draw(
         &self,
@@ -395,7 +412,7 @@ fn check_percent(overlap: u32) -> Result<(), PlanError> {
 }
 
 fn target_and_mode(
-    draft: &Draft,
+    draft: &Scenario,
     target: &TargetInfo,
 ) -> Result<(String, Option<String>), PlanError> {
     let asked = draft.target.as_deref().unwrap_or(&target.name);
@@ -415,7 +432,7 @@ fn target_and_mode(
     Ok((name.to_owned(), mode.map(str::to_owned)))
 }
 
-fn lab(draft: &Draft, target: &TargetInfo) -> Result<String, PlanError> {
+fn lab(draft: &Scenario, target: &TargetInfo) -> Result<String, PlanError> {
     let lab = target.lab_for(draft).unwrap_or(LabKind::Process.name());
     check_known(target, "lab", lab, target.labs.iter().cloned())?;
     Ok(lab.to_owned())
@@ -423,7 +440,7 @@ fn lab(draft: &Draft, target: &TargetInfo) -> Result<String, PlanError> {
 
 /// How many nodes `[external]` or `[compose]` lists.
 fn listed_nodes(scenario: &Scenario) -> Option<u32> {
-    let listed = match &scenario.draft.external {
+    let listed = match &scenario.external {
         Some(external) => external.nodes.len(),
         None => scenario.keys.compose.as_ref()?.nodes.len(),
     };
@@ -433,7 +450,7 @@ fn listed_nodes(scenario: &Scenario) -> Option<u32> {
 /// The run profile of the target and its mode, and of the bug if the user does not choose the
 /// faults.
 fn profile(
-    draft: &Draft,
+    draft: &Scenario,
     mode: Option<&str>,
     target: &TargetInfo,
 ) -> Result<RunProfile, PlanError> {
@@ -467,15 +484,14 @@ fn clients_at(
     profile: &RunProfile,
     target: &TargetInfo,
 ) -> Result<Option<ClientPlace>, PlanError> {
-    let draft = &scenario.draft;
-    let lab = lab(draft, target)?;
+    let lab = lab(scenario, target)?;
     let usual = profile.clients_at.unwrap_or_default();
     let row = LabKind::of(&lab).row();
-    let may_have_addresses = scenario.system.is_none() || draft.clients_at.is_some();
+    let may_have_addresses = scenario.system.is_none() || scenario.clients_at.is_some();
     if row.has_addresses || (row.offers_addresses && may_have_addresses) {
-        return Ok(Some(draft.clients_at.unwrap_or(usual)));
+        return Ok(Some(scenario.clients_at.unwrap_or(usual)));
     }
-    if draft.clients_at == Some(ClientPlace::Beside) {
+    if scenario.clients_at == Some(ClientPlace::Beside) {
         return Err(PlanError::NoPlace { lab });
     }
     Ok(None)
@@ -488,9 +504,9 @@ fn settings(
 ) -> Result<BTreeMap<String, String>, PlanError> {
     let mut settings = target.settings.clone();
     let takes_options = settings.remove(TargetInfo::ANY_OPTION).is_some();
-    for (name, value) in profile.settings.iter().chain(&scenario.draft.settings) {
+    for (name, value) in profile.settings.iter().chain(&scenario.settings) {
         let is_option = takes_options && name.starts_with("option.");
-        if !is_option && !compat::is_hidden(name, scenario.system.is_some()) {
+        if !is_option {
             check_known(target, "setting", name, target.settings.keys().cloned())?;
         }
         settings.insert(name.clone(), value.clone());
@@ -501,7 +517,7 @@ fn settings(
 /// The run's workload: the draft's settings over those of the target's profile. Fails if the target
 /// does not support it.
 fn workload(
-    draft: &Draft,
+    draft: &Scenario,
     profile: &RunProfile,
     target: &TargetInfo,
 ) -> Result<WorkloadParams, PlanError> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use testimony_core::{Call, Event, Function, Kind, Process, Promise, Value};
 
-use super::{Plan, PlanError, RunSpec};
+use super::{Plan, PlanError};
 use crate::cluster::node::NodeName;
 use crate::units::span;
 use crate::workload::{WorkloadKind, steps};
@@ -111,7 +111,7 @@ impl PlannedCall {
     }
 }
 
-impl RunSpec {
+impl Plan {
     /// Whether the lab's clients read every key at the end. Listed calls take the place of those
     /// reads, except in a shrunk plan whose promise stays undecided without them.
     #[doc(hidden)]
@@ -122,7 +122,7 @@ impl RunSpec {
                 || promise == Promise::SetFull
         };
         if self.script.is_some() {
-            self.keys().shrunk && self.promise().is_some_and(needs_them)
+            self.keys.shrunk && self.weaker_promise().is_some_and(needs_them)
         } else {
             self.workload_program().is_none()
         }
@@ -133,9 +133,8 @@ impl Plan {
     /// The plan that lists the operations which a run of this plan made. Its clients do not work
     /// before the time of faults, so that all times are counted from one point.
     pub fn scripted(&self, events: &[Event]) -> Plan {
-        let spec = RunSpec::of(self);
-        let mut plan = match spec.take_away() {
-            Some(_) => spec.without_take_away(),
+        let mut plan = match self.take_away() {
+            Some(_) => self.without_take_away(),
             None => self.clone(),
         };
         plan.script = Some(Script::of_recording(self, events));

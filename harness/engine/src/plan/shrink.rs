@@ -15,9 +15,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::chance::Chance;
-use crate::plan::{Plan, PlannedCall, RunSpec, Script};
+use crate::plan::{Plan, PlannedCall, Script};
 
-pub use cuts::{CutKind, likely_cuts, likely_cuts_with_kinds, with_only_injections};
+pub use cuts::{CutKind, likely_cuts, with_only_injections};
 pub use ddmin::ddmin;
 pub use excerpt::excerpt;
 
@@ -383,8 +383,7 @@ fn has_few_calls(plan: &Plan) -> bool {
 
 fn is_valid(plan: &Plan) -> bool {
     let mut kinds = plan.injections.iter().map(|injection| injection.kind);
-    RunSpec::try_from(plan).is_ok_and(|spec| spec.validate().is_ok())
-        && kinds.all(|kind| kind.nodes_min() <= plan.nodes)
+    plan.validate().is_ok() && kinds.all(|kind| kind.nodes_min() <= plan.nodes)
 }
 
 fn with_calls(plan: &Plan, calls: Vec<PlannedCall>) -> Plan {

@@ -4,27 +4,20 @@ use std::collections::BTreeSet;
 
 use testimony_core::Model;
 
-use super::spec::RunSpec;
-use super::{Plan, PlanError};
+use super::Plan;
+use super::PlanError;
 use crate::labs::NodeSource;
 use crate::scenario::Requests;
 use crate::units::number::counted;
 use crate::workload::Offer;
 
 impl Plan {
-    /// The names of the operations that the workload needs of a system.
-    pub fn operations(&self) -> Vec<String> {
-        self.workload.name.system_operations(&self.workload.mix)
-    }
-}
-
-impl RunSpec {
     /// What the user's own system offers. `None` for any other system, and if a program of the
     /// user's makes the calls.
     pub(crate) fn offer(&self) -> Option<Offer> {
-        let system = self.description()?;
+        let system = self.system.as_ref()?;
         let has_clients = self.workload_program().is_none();
-        has_clients.then(|| system.offer(self.keys().offered.as_ref()))
+        has_clients.then(|| system.offer(self.keys.offered.as_ref()))
     }
 
     /// The operations that the user's system offers, and that this plan does not call.
@@ -64,7 +57,7 @@ impl RunSpec {
     fn system_table_problem(&self) -> Option<&'static str> {
         let is_own_target = self.target == "own";
         let is_external = self.lab_kind().row().nodes == NodeSource::Running;
-        let needs_start = is_own_target && !is_external && self.keys().compose.is_none();
+        let needs_start = is_own_target && !is_external && self.keys.compose.is_none();
         let system = self.system.as_ref();
         let has_start = system.is_some_and(|system| system.start.is_some());
 
@@ -104,7 +97,7 @@ impl RunSpec {
         use Model::{CasRegister, Counter, Kv, Log, Queue, Register, Set};
         let excuses = self.keys.findings.excuses.iter();
         let mut excused = excuses.flat_map(|excuse| &excuse.findings);
-        let is_judged = self.promise().is_none()
+        let is_judged = self.weaker_promise().is_none()
             && matches!(
                 self.model(),
                 Register | CasRegister | Kv | Counter | Set | Queue | Log
@@ -119,10 +112,10 @@ impl RunSpec {
 
     /// Checks that the tables of `[system]` fit each other, the nodes and the workload.
     fn check_description(&self) -> Result<(), PlanError> {
-        let Some(system) = self.description() else {
+        let Some(system) = self.system.as_ref() else {
             return Ok(());
         };
-        if let Some(problem) = system.problem(&self.node_names(), self.keys().compose.is_some()) {
+        if let Some(problem) = system.problem(&self.node_names(), self.keys.compose.is_some()) {
             return Err(PlanError::Own(problem));
         }
         if system.uses_http() && self.has_external_tcp_node() {
@@ -132,7 +125,7 @@ impl RunSpec {
 
         // A client program names its operations when it starts, and the user's own workload needs
         // no HTTP requests.
-        if system.client.is_some() || self.keys().own_test.workload.is_some() {
+        if system.client.is_some() || self.keys.own_test.workload.is_some() {
             return Ok(());
         }
         self.check_http_suffices(&system.http)
@@ -155,7 +148,7 @@ impl RunSpec {
                     .into(),
             ));
         }
-        if self.isolation().is_some() {
+        if self.isolation.as_deref().is_some() {
             return Err(PlanError::Own(
                 "only a client program receives the isolation: write it into [system.http.txn]"
                     .into(),

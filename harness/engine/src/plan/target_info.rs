@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use testimony_core::Model;
 
-use super::draft::{Draft, NemesisDraft, WorkloadDraft};
+use super::Scenario;
+use super::draft::{NemesisDraft, WorkloadDraft};
 use crate::cluster::place::ClientPlace;
 use crate::fault::FaultKind;
 use crate::workload::WorkloadKind;
@@ -115,7 +116,7 @@ impl TargetInfo {
 
     /// The lab that `draft` names, or else the first one that can inject its power losses and
     /// failing writes.
-    pub fn lab_for<'a>(&'a self, draft: &'a Draft) -> Option<&'a str> {
+    pub fn lab_for<'a>(&'a self, draft: &'a Scenario) -> Option<&'a str> {
         let bug = draft.bug.as_deref().and_then(|name| self.bug(name));
         let nemesis = draft
             .nemesis

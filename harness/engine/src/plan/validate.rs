@@ -6,16 +6,17 @@ use std::collections::BTreeSet;
 
 use testimony_core::Function;
 
-use super::spec::RunSpec;
+use super::Plan;
 use super::{PlanError, PlannedInjection};
 use crate::fault::{Fault, FaultKind, Selector};
 use crate::labs::Capability;
 use crate::units::span;
 use crate::workload::WorkloadParams;
 
-impl RunSpec {
+impl Plan {
     /// Checks all that can be checked without the target.
     pub(crate) fn validate(&self) -> Result<(), PlanError> {
+        self.check_property()?;
         self.check_limits()?;
         self.check_sites()?;
         check_workload(&self.workload)?;

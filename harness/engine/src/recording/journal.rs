@@ -13,7 +13,7 @@ use crate::cluster::node::NodeName;
 use crate::cluster::status::NodeStatus;
 use crate::fault::action::Action;
 use crate::fault::{DeclaredFaults, FaultKind};
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::units::nanos::Nanos;
 
 /// The reason why a lab fails an action that no plan for it should have.
@@ -23,7 +23,7 @@ pub const UNSUPPORTED: &str = "this lab does not support the fault";
 pub type Seen = Result<Option<String>, String>;
 
 /// The header of a run's recording.
-pub fn header(plan: &RunSpec, started: &str, run: &str) -> Header {
+pub fn header(plan: &Plan, started: &str, run: &str) -> Header {
     let mut header = Header {
         model: Some(plan.model()),
         initial: None,
@@ -68,7 +68,7 @@ impl<W: Write + Send> Journal<W> {
     /// Makes the journal follow the exits that the plan's declared faults cause. Such a fault
     /// starts with the exit at the latest, and is healed only once its node answers again.
     #[must_use]
-    pub fn following_exits(mut self, plan: &RunSpec) -> Self {
+    pub fn following_exits(mut self, plan: &Plan) -> Self {
         if plan.behaviours().records_exits {
             self.declared = plan.declared_faults();
         }

@@ -41,41 +41,23 @@ pub struct Answers {
 }
 
 /// A condition on an HTTP response.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "WrittenCondition", into = "WrittenCondition")]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
 pub struct Condition {
     /// The required HTTP status.
     pub status: u16,
     /// A JSON pointer into the body, which may have the placeholders of the request.
+    #[serde(default, deserialize_with = "optional_pointer")]
     pub at: Option<String>,
-    /// The value that the body must have at the JSON pointer `at`. Without `at`, it is the text
-    /// with which the body must begin, which a scenario calls `starts_with`.
+    /// The value that the body must have at the JSON pointer `at`.
     pub is: Option<Json>,
     /// Whether the value at the JSON pointer `at` has to be absent or null.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub missing: bool,
     /// The required body, ignoring the white space around it.
     pub body: Option<String>,
-}
-
-/// A condition as a scenario has it. [`Condition`] is released, so it cannot gain a field.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct WrittenCondition {
-    status: u16,
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "optional_pointer"
-    )]
-    at: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    is: Option<Json>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    missing: bool,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    body: Option<String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    starts_with: Option<String>,
+    /// The text with which the body must begin.
+    pub starts_with: Option<String>,
 }
 
 /// The part of an HTTP response that holds a value.
@@ -259,10 +241,7 @@ impl Answers {
 impl Condition {
     /// The text with which the body must begin.
     fn start(&self) -> Option<&str> {
-        match (&self.at, &self.is) {
-            (None, Some(Json::String(start))) => Some(start.trim_start()),
-            _ => None,
-        }
+        self.starts_with.as_deref().map(str::trim_start)
     }
 
     /// How much of an answer the condition looks at: nothing but the status, so many bytes at the
@@ -286,19 +265,16 @@ impl Condition {
             // An answer that is no JSON cannot be said to lack a field.
             && (!self.missing || (heard.json.is_some() && there().is_none_or(Json::is_null)))
     }
-}
 
-impl TryFrom<WrittenCondition> for Condition {
-    type Error = String;
-
-    fn try_from(written: WrittenCondition) -> Result<Self, String> {
-        if !(100..1000).contains(&written.status) {
-            return Err(format!("{} is not an HTTP status", written.status));
+    /// Refuses a condition whose keys do not fit together.
+    fn checked(self) -> Result<Self, String> {
+        if !(100..1000).contains(&self.status) {
+            return Err(format!("{} is not an HTTP status", self.status));
         }
-        let at = written.at.is_some();
-        let body = written.body.is_some();
-        let start = written.starts_with.as_deref().map(str::trim);
-        let problem = match (at, written.is.is_some(), written.missing) {
+        let at = self.at.is_some();
+        let body = self.body.is_some();
+        let start = self.starts_with.as_deref().map(str::trim);
+        let problem = match (at, self.is.is_some(), self.missing) {
             (true, false, false) => Some("`at` needs `is = ...` or `missing = true`"),
             (false, true, _) | (false, _, true) => Some("`is` and `missing` need `at`"),
             (_, true, true) => Some("`is` and `missing` exclude each other"),
@@ -307,33 +283,10 @@ impl TryFrom<WrittenCondition> for Condition {
             _ if start == Some("") => Some("every body starts with nothing: list the bare status"),
             _ => None,
         };
-        if let Some(problem) = problem {
-            return Err(problem.to_owned());
+        match problem {
+            Some(problem) => Err(problem.to_owned()),
+            None => Ok(self),
         }
-        Ok(Condition {
-            status: written.status,
-            at: written.at,
-            is: written.is.or(written.starts_with.map(Json::from)),
-            missing: written.missing,
-            body: written.body,
-        })
-    }
-}
-
-impl From<Condition> for WrittenCondition {
-    fn from(condition: Condition) -> Self {
-        let mut written = WrittenCondition {
-            status: condition.status,
-            at: condition.at,
-            missing: condition.missing,
-            body: condition.body,
-            ..WrittenCondition::default()
-        };
-        match condition.is {
-            Some(Json::String(start)) if written.at.is_none() => written.starts_with = Some(start),
-            is => written.is = is,
-        }
-        written
     }
 }
 
@@ -441,15 +394,16 @@ impl<'de> Visitor<'de> for OneOrMore {
 
     fn visit_i64<E: Error>(self, status: i64) -> Result<Vec<Condition>, E> {
         let no_status = |_| E::custom(format!("{status} is not an HTTP status"));
-        let written = WrittenCondition {
+        let condition = Condition {
             status: u16::try_from(status).map_err(no_status)?,
-            ..WrittenCondition::default()
+            ..Condition::default()
         };
-        Ok(vec![written.try_into().map_err(E::custom)?])
+        Ok(vec![condition.checked().map_err(E::custom)?])
     }
 
     fn visit_map<A: MapAccess<'de>>(self, map: A) -> Result<Vec<Condition>, A::Error> {
-        Condition::deserialize(MapAccessDeserializer::new(map)).map(|condition| vec![condition])
+        let condition = Condition::deserialize(MapAccessDeserializer::new(map))?;
+        Ok(vec![condition.checked().map_err(A::Error::custom)?])
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Vec<Condition>, A::Error> {

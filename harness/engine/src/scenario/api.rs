@@ -1,45 +1,13 @@
-//! A system's API: one HTTP request for each operation.
+//! The HTTP request of one operation, and what its answers mean.
 
 use std::collections::BTreeMap;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
-use testimony_core::Function;
 
 use super::answers::{ambiguous, meaning, words_in};
 use super::template::InHeader;
 use super::{Answers, Heard, InCall, Meaning, Place, Template};
-
-/// The operations that a system offers. What is absent it does not offer.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields, default)]
-pub struct Api {
-    /// Reads a key.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "read")]
-    pub read: Option<Operation>,
-    /// Sets a key.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "write")]
-    pub write: Option<Operation>,
-    /// Sets a key to `{new}` if it is `{old}`.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "cas")]
-    pub cas: Option<Operation>,
-    /// Sets a key to `{new}` if there is none. Without it no compare-and-set that expects nothing
-    /// is made.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "create")]
-    pub create: Option<Operation>,
-    /// Says whether there is a key.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "contains")]
-    pub contains: Option<Operation>,
-    /// Removes a key.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "remove")]
-    pub remove: Option<Operation>,
-    /// Appends to a key's text.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "append")]
-    pub append: Option<Operation>,
-    /// Adds to a key's number.
-    #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "add")]
-    pub add: Option<Operation>,
-}
 
 /// One request, and what its answers mean.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,34 +98,6 @@ impl Rules {
             compares: matches!(name, "cas" | "create" | "acquire" | "renew"),
             may_be_absent: observes || asks || name == "cas",
         }
-    }
-}
-
-impl Api {
-    /// Every operation that is described, with what it is called in a history. `create` is part of
-    /// `cas` there.
-    pub fn functions(&self) -> Vec<Function> {
-        use Function::{Add, Append, Cas, Contains, Read, Remove, Write};
-        let known = [Read, Write, Cas, Contains, Remove, Append, Add];
-        known
-            .into_iter()
-            .filter(|f| self.operation(f).is_some())
-            .collect()
-    }
-
-    /// The HTTP request for a function, if the scenario describes one.
-    pub fn operation(&self, f: &Function) -> Option<&Operation> {
-        let operation = match f {
-            Function::Read => &self.read,
-            Function::Write => &self.write,
-            Function::Cas => &self.cas,
-            Function::Contains => &self.contains,
-            Function::Remove => &self.remove,
-            Function::Append => &self.append,
-            Function::Add => &self.add,
-            _ => &None,
-        };
-        operation.as_ref()
     }
 }
 
@@ -336,16 +276,6 @@ pub(super) fn checked<'de, D: Deserializer<'de>>(
         None => Ok(operation),
     }
 }
-
-macro_rules! readers {
-    ($($name:ident),*) => {$(
-        fn $name<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Operation>, D::Error> {
-            checked(from, stringify!($name)).map(Some)
-        }
-    )*};
-}
-
-readers!(read, write, cas, create, contains, remove, append, add);
 
 fn get() -> String {
     "GET".to_owned()

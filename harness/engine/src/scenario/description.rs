@@ -9,15 +9,13 @@ use super::lifecycle::{Members, Setup, Variation};
 use super::own_test::{DeclaredFault, OwnTest, OwnWorkload, TestProgram};
 use super::replica::ReplicaLookup;
 use super::requests::Requests;
-use super::{
-    InSetup, InStart, LeaderLookup, OwnSystem, Ready, ServiceDescription, Start, Template,
-};
+use super::{InSetup, InStart, LeaderLookup, Ready, ServiceDescription, Start, Template};
 use crate::cluster::damage::Damage;
 use crate::cluster::node::NodeName;
 use crate::labs::{LabKind, NodeSource};
 use crate::workload::Offer;
 
-/// All that a scenario says about a system. [`OwnSystem`] is the part that programs can fill in.
+/// All that a scenario says about a system.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
@@ -218,25 +216,6 @@ impl Description {
         }
     }
 
-    /// Takes out the part that [`OwnSystem`] can hold.
-    pub(crate) fn take_system(&mut self) -> OwnSystem {
-        OwnSystem {
-            start: self.start.take(),
-            ready: self.ready.take(),
-            leader: self.leader.take(),
-            http: self.http.take_api(),
-        }
-    }
-
-    /// Puts back the part that [`take_system`](Self::take_system) has taken out.
-    pub(crate) fn with_system(mut self, system: OwnSystem) -> Self {
-        self.start = system.start;
-        self.ready = system.ready;
-        self.leader = system.leader;
-        self.http.insert_api(system.http);
-        self
-    }
-
     /// Validates the `[system]` configuration. Returns the message for the first table that
     /// contradicts another, or that a run would silently ignore.
     pub(crate) fn problem(&self, nodes: &[NodeName], has_containers: bool) -> Option<String> {
@@ -323,11 +302,5 @@ impl Description {
         Some(format!(
             "the scenario uses {{role}}, but [system.roles] gives {without} none"
         ))
-    }
-}
-
-impl From<OwnSystem> for Description {
-    fn from(system: OwnSystem) -> Self {
-        Description::default().with_system(system)
     }
 }

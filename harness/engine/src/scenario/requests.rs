@@ -6,7 +6,7 @@ use std::fmt;
 use serde::de::{DeserializeSeed, Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::api::{Api, Operation, checked};
+use super::api::{Operation, checked};
 
 /// The operations that a scenario can describe and a client program can offer.
 pub const OPERATIONS: &[&str] = &[
@@ -55,33 +55,6 @@ impl Requests {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
-
-    pub(super) fn take_api(&mut self) -> Api {
-        let mut api = Api::default();
-        for (name, field) in fields(&mut api) {
-            *field = self.0.remove(name);
-        }
-        api
-    }
-
-    pub(super) fn insert_api(&mut self, mut api: Api) {
-        for (name, field) in fields(&mut api) {
-            self.0.extend(field.take().map(|request| (name, request)));
-        }
-    }
-}
-
-fn fields(api: &mut Api) -> [(&'static str, &mut Option<Operation>); 8] {
-    [
-        ("read", &mut api.read),
-        ("write", &mut api.write),
-        ("cas", &mut api.cas),
-        ("create", &mut api.create),
-        ("contains", &mut api.contains),
-        ("remove", &mut api.remove),
-        ("append", &mut api.append),
-        ("add", &mut api.add),
-    ]
 }
 
 /// An operation's name as a key of `[system.http]`. It is also the seed that deserializes the

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::*;
-use crate::plan::draft::Draft;
+use crate::plan::Scenario;
 
 /// A valid scenario with a start command, status requests and three operations.
 const WHOLE: &str = r#"
@@ -46,9 +46,9 @@ failed = 400
 
 #[test]
 fn a_system_is_read_as_it_is_written() {
-    let draft = Draft::from_toml(WHOLE).unwrap();
+    let draft = Scenario::from_toml(WHOLE).unwrap();
     let again = toml::to_string(&draft).unwrap();
-    assert_eq!(Draft::from_toml(&again).unwrap(), draft, "{again}");
+    assert_eq!(Scenario::from_toml(&again).unwrap(), draft, "{again}");
 }
 
 /// Pairs of a text in [`WHOLE`] and the mistake that replaces it.
@@ -91,7 +91,7 @@ fn a_mistake_is_refused_with_its_line() {
     let mut told = String::new();
     for (right, wrong) in MISTAKES {
         assert!(WHOLE.contains(right), "{right}");
-        let error = Draft::from_toml(&WHOLE.replacen(right, wrong, 1)).unwrap_err();
+        let error = Scenario::from_toml(&WHOLE.replacen(right, wrong, 1)).unwrap_err();
         assert!(error.to_string().contains("line "), "{error}");
         // Writing to a string cannot fail.
         let _ = writeln!(told, "{error}");
@@ -103,9 +103,9 @@ fn a_mistake_is_refused_with_its_line() {
 fn a_body_that_is_not_meant_as_json_need_not_be_json() {
     let body = "body = '{\"value\": {value}}'";
     let other = "body = '[{key}] = {value}'";
-    assert!(Draft::from_toml(&WHOLE.replacen(body, other, 1)).is_err());
+    assert!(Scenario::from_toml(&WHOLE.replacen(body, other, 1)).is_err());
     let said = format!("{other}\nheaders = {{ Content-Type = \"text/plain\" }}");
-    Draft::from_toml(&WHOLE.replacen(body, &said, 1)).unwrap();
+    Scenario::from_toml(&WHOLE.replacen(body, &said, 1)).unwrap();
 }
 
 #[test]
@@ -121,7 +121,7 @@ heal = "join {node}"
 verify = "is-cut {url} {host} {port}"
 node = "leader"
 "#;
-    let draft = Draft::from_toml(whole).unwrap();
+    let draft = Scenario::from_toml(whole).unwrap();
     let external = draft.external.unwrap();
     let second = &external.nodes[&"n2".into()];
     assert_eq!((second.host(), second.port()), ("127.0.0.1", 8002));
@@ -137,7 +137,7 @@ node = "leader"
     ];
     let mut told = String::new();
     for (right, wrong) in mistakes {
-        let error = Draft::from_toml(&whole.replacen(right, wrong, 1)).unwrap_err();
+        let error = Scenario::from_toml(&whole.replacen(right, wrong, 1)).unwrap_err();
         // Writing to a string cannot fail.
         let _ = writeln!(told, "{error}");
     }
@@ -145,8 +145,8 @@ node = "leader"
 }
 
 fn meaning(operation: &str, status: u16, body: &str) -> Meaning {
-    let api: Api = toml::from_str(operation).unwrap();
-    let operation = api.read.or(api.cas).unwrap();
+    let requests: Requests = toml::from_str(operation).unwrap();
+    let (_, operation) = requests.iter().next().unwrap();
     operation.meaning(&Heard::new(status, body.to_owned()))
 }
 
@@ -209,8 +209,11 @@ fn a_pointer_may_name_the_key_however_that_is_written() {
         ok = 200
         absent = { status = 200, at = "/of/{key}", missing = true }
     "#;
-    let api: Api = toml::from_str(read).unwrap();
-    let read = api.read.unwrap().asked_with(&|_| "a/b~1".to_owned());
+    let requests: Requests = toml::from_str(read).unwrap();
+    let read = requests
+        .get("read")
+        .unwrap()
+        .asked_with(&|_| "a/b~1".to_owned());
     let there = Heard::new(200, r#"{"of": {"a/b~1": 7}}"#.to_owned());
     let place = read.value.as_ref().unwrap();
     assert_eq!(place.of(&there), Some(7.into()));

@@ -450,7 +450,7 @@ impl WorkloadKind {
     }
 
     /// The names of the operations that a mix of this kind needs of a system.
-    pub(crate) fn system_operations(self, mix: &Mix) -> Vec<String> {
+    pub fn system_operations(self, mix: &Mix) -> Vec<String> {
         if self.is_transactional() {
             return vec!["txn".to_owned()];
         }

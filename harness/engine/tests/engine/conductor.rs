@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use prerequisites::seeds;
 use testimony_engine::{
-    Command, Draft, FaultKind, Nanos, NemesisDraft, Plan, Recovery, Shortcoming, Trouble,
+    Command, FaultKind, Nanos, NemesisDraft, Plan, Recovery, Scenario, Shortcoming, Trouble,
 };
 use testimony_history::{Ending, Function};
 
@@ -136,7 +136,7 @@ fn a_lab_in_which_no_fault_works_makes_the_run_broken() {
 
 #[test]
 fn a_node_that_no_client_asked_is_not_said_to_be_silent() {
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         rate: Some(1),
         clients: Some(1),
         recovery: Some(Duration::from_millis(10)),
@@ -236,7 +236,7 @@ fn a_timer_that_rounds_down_does_not_stop_a_run() {
 #[test]
 fn nodes_of_a_rolling_restart_go_down_one_at_a_time() {
     let nemesis = Some(NemesisDraft::only([FaultKind::RollingRestart]));
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         nemesis,
         ..draft(1)
     });
@@ -253,7 +253,7 @@ fn nodes_of_a_rolling_restart_go_down_one_at_a_time() {
 
 #[test]
 fn operations_come_at_the_rate() {
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         nemesis: Some(NemesisDraft::only([])),
         ..draft(5)
     });
@@ -268,7 +268,7 @@ fn operations_come_at_the_rate() {
 
 #[test]
 fn a_run_without_a_nemesis_injects_nothing_and_lacks_nothing() {
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         nemesis: Some(NemesisDraft::only([])),
         ..draft(1)
     });
@@ -346,7 +346,7 @@ fn a_second_interruption_ends_the_run_at_once() {
 #[test]
 fn a_fault_on_the_leader_hits_the_leader_of_that_moment() {
     let nemesis = Some(NemesisDraft::only([FaultKind::KillLeader]));
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         nemesis,
         ..draft(1)
     });
@@ -381,7 +381,7 @@ fn a_fault_that_needs_a_leader_is_skipped_if_none_is_known_in_time() {
         kind = 'isolate-leader'
         fault = { do = 'partition', groups = [['leader'], ['follower-1', 'follower-2']] }
     ";
-    let plan = resolve(Draft::from_toml(text).unwrap());
+    let plan = resolve(Scenario::from_toml(text).unwrap());
     let outcome = lab::run(&plan, &lab::options(1));
     let troubles = &outcome.summary.troubles;
     assert_eq!(troubles.len(), 1, "{troubles:?}");
@@ -404,7 +404,7 @@ fn a_second_fault_on_the_same_node_waits_for_the_first_to_be_healed() {
         kind = 'pause-one'
         fault = { do = 'pause', nodes = ['n3'] }
     ";
-    let plan = resolve(Draft::from_toml(text).unwrap());
+    let plan = resolve(Scenario::from_toml(text).unwrap());
     let outcome = lab::run(&plan, &lab::options(1));
     assert_eq!(outcome.summary.troubles, []);
     let ids: Vec<String> = outcome
@@ -491,7 +491,7 @@ mod slow {
                     name: Some(name),
                     ..WorkloadDraft::default()
                 };
-                let plan = resolve(Draft {
+                let plan = resolve(Scenario {
                     nodes: Some(nodes),
                     workload: Some(workload),
                     time: Some(Duration::from_secs(10)),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use testimony_engine::{Draft, Fault, FaultKind, Plan, PlanError, Selector, TargetInfo};
+use testimony_engine::{Fault, FaultKind, Plan, PlanError, Scenario, Selector, TargetInfo};
 
 use crate::fixture::{draft, target};
 
@@ -12,7 +12,7 @@ fn planned(seed: u64, scenario: &str) -> Result<Plan, PlanError> {
         beyond: FaultKind::on_request().collect(),
         ..target()
     };
-    Plan::resolve(draft(seed).overlay(Draft::from_toml(scenario)?), &target)
+    Plan::resolve(draft(seed).overlay(Scenario::from_toml(scenario)?), &target)
 }
 
 fn damaged(plan: &Plan) -> BTreeSet<Selector> {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::{BugInfo, Draft, FaultKind, NemesisDraft, Plan, RunProfile, TargetInfo};
+use testimony_engine::{BugInfo, FaultKind, NemesisDraft, Plan, RunProfile, Scenario, TargetInfo};
 use testimony_history::Model;
 
 pub(crate) fn target() -> TargetInfo {
@@ -44,10 +44,10 @@ pub(crate) fn target() -> TargetInfo {
     }
 }
 
-pub(crate) fn draft(seed: u64) -> Draft {
-    Draft {
+pub(crate) fn draft(seed: u64) -> Scenario {
+    Scenario {
         seed: Some(seed),
-        ..Draft::default()
+        ..Scenario::default()
     }
 }
 
@@ -56,12 +56,12 @@ pub(crate) fn plan(seed: u64) -> Plan {
 }
 
 pub(crate) fn short_plan(seed: u64, seconds: u64) -> Plan {
-    resolve(Draft {
+    resolve(Scenario {
         time: Some(Duration::from_secs(seconds)),
         ..draft(seed)
     })
 }
 
-pub(crate) fn resolve(draft: Draft) -> Plan {
+pub(crate) fn resolve(draft: Scenario) -> Plan {
     Plan::resolve(draft, &target()).unwrap()
 }

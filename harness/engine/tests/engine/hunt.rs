@@ -11,7 +11,7 @@ use testimony_engine::finding::TakeAway;
 use testimony_engine::hunt::{Hunt, Promises, Style};
 use testimony_engine::plan::Choices;
 use testimony_engine::trigger::{EventPattern, Strike, Trigger};
-use testimony_engine::{Draft, FaultKind, Plan, RunSpec, WorkloadKind};
+use testimony_engine::{FaultKind, Plan, Scenario, WorkloadKind};
 use testimony_history::{Function, Model};
 
 use crate::fixture::target;
@@ -19,7 +19,7 @@ use crate::lab::{self, Options, Real};
 
 fn hunt(scenario: &str) -> Hunt {
     Hunt::new(
-        Draft::from_toml(scenario).unwrap(),
+        Scenario::from_toml(scenario).unwrap(),
         target(),
         Choices::new(),
     )
@@ -48,7 +48,7 @@ fn declared_sizes_are_drawn_unless_the_size_is_fixed() {
     assert_eq!(sizes("hunt.nodes = [1, 4]", Style::Wide), [1, 4]);
     assert_eq!(sizes("hunt.nodes = [1, 4]", Style::Staged), [4]);
     assert_eq!(sizes("nodes = 7\nhunt.nodes = [1]", Style::Sharp), [7]);
-    let none = Draft::from_toml("hunt.nodes = [0]").unwrap();
+    let none = Scenario::from_toml("hunt.nodes = [0]").unwrap();
     assert!(Hunt::new(none, target(), Choices::new()).is_err());
 }
 
@@ -71,7 +71,7 @@ fn some_runs_take_nodes_away_by_a_fault_that_the_scenario_allows() {
         let mut ways = Vec::new();
         for seed in 0..10 {
             let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
-            ways.extend(RunSpec::of(&plan).keys().findings.take_away);
+            ways.extend(plan.keys.findings.take_away);
         }
         ways.dedup();
         assert_eq!(ways, Vec::from_iter(expected), "{scenario}");
@@ -95,19 +95,19 @@ fn no_run_has_a_fault_or_an_event_that_the_machine_lacks() {
         "'slow-disk', 'clock-skew'",
         "'halves', 'isolate-leader', 'one-way'",
     ] {
-        let draft = Draft::from_toml(&format!("left_out = [{left_out}]")).unwrap();
+        let draft = Scenario::from_toml(&format!("left_out = [{left_out}]")).unwrap();
         let hunt = Hunt::new(draft, target.clone(), Choices::new()).unwrap();
         assert!(hunt.left_out().len() >= 2);
 
         let mut waits_for_syncs = false;
         for seed in 0..80 {
-            let plan = RunSpec::of(&Plan::resolve(hunt.draft(seed).unwrap(), &target).unwrap());
+            let plan = Plan::resolve(hunt.draft(seed).unwrap(), &target).unwrap();
             assert_eq!(
                 plan.fault_kinds()
                     .find(|kind| hunt.left_out().contains(kind)),
                 None
             );
-            waits_for_syncs |= plan.keys().triggers.iter().any(needs_syncs);
+            waits_for_syncs |= plan.keys.triggers.iter().any(needs_syncs);
         }
         assert_eq!(waits_for_syncs, !left_out.contains("slow-disk"));
     }
@@ -133,7 +133,7 @@ fn every_stage_takes_place_and_a_quiet_end_has_only_reads() {
         assert_eq!(outcome.began.len(), plan.injections.len(), "{}", plan.seed);
         let restart = *outcome.began.values().max().unwrap();
         let mut late = outcome.seen.iter().filter(|seen| seen.invoked >= restart);
-        let is_quiet = RunSpec::of(&plan).keys().updates_until.is_some();
+        let is_quiet = plan.keys.updates_until.is_some();
         assert_eq!(late.all(|seen| seen.call.f == Function::Read), is_quiet);
         quiet += u32::from(is_quiet);
     }
@@ -160,7 +160,7 @@ fn followers_lag_dead_beside_a_restart_only_if_all_nodes_may_die() {
 
 #[test]
 fn clients_that_cannot_read_cannot_stop_updating() {
-    let draft = Draft::from_toml("seed = 1\nupdates_until = '1s'\nworkload.name = 'queue'");
+    let draft = Scenario::from_toml("seed = 1\nupdates_until = '1s'\nworkload.name = 'queue'");
     let error = Plan::resolve(draft.unwrap(), &target()).unwrap_err();
     assert!(
         error.to_string().contains("`updates_until` needs"),
@@ -173,7 +173,12 @@ fn transactions_get_a_first_run_only_if_the_workload_is_open() {
     let first = |scenario: &str| {
         let mut target = target();
         target.models.push(testimony_history::Model::Txn);
-        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let hunt = Hunt::new(
+            Scenario::from_toml(scenario).unwrap(),
+            target,
+            Choices::new(),
+        )
+        .unwrap();
         let draft = hunt.first_run_of_transactions(0)?;
         Some(Plan::resolve(draft, hunt.target()).unwrap())
     };
@@ -186,7 +191,12 @@ fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows()
     let watching = |scenario: &str| {
         let mut target = target();
         target.models.push(testimony_history::Model::Watch);
-        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let hunt = Hunt::new(
+            Scenario::from_toml(scenario).unwrap(),
+            target,
+            Choices::new(),
+        )
+        .unwrap();
         let seeds = (0..80).filter(|seed| hunt.style(*seed) == Style::Watching);
         let plans = seeds
             .rev()
@@ -210,7 +220,7 @@ fn leaders_are_deposed_at_their_answers_only_where_the_scenario_allows_an_isolat
     let deposing = plans("nemesis = 'isolate-leader'", Style::Deposing, 40);
     assert!(deposing.len() >= 2);
     for plan in deposing {
-        let triggers = RunSpec::of(&plan).keys().triggers.clone();
+        let triggers = plan.keys.triggers.clone();
         let mut strikes = triggers.iter().flat_map(|trigger| &trigger.strike);
         assert!(strikes.all(|strike| *strike == Strike::Isolate) && plan.injections.is_empty());
         let moves = |trigger: &Trigger| trigger.on == EventPattern::Answer && trigger.moves == 100;
@@ -227,11 +237,15 @@ fn writes_fail_before_kills_and_cuts_unless_the_scenario_rules_a_failing_disk_ou
         let mut target = target();
         target.labs = Vec::from(["netns", "sim"].map(String::from));
         target.beyond.insert(FaultKind::WriteFailure);
-        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let hunt = Hunt::new(
+            Scenario::from_toml(scenario).unwrap(),
+            target,
+            Choices::new(),
+        )
+        .unwrap();
         let mut runs = 0;
         for seed in 0..Hunt::ROUND {
             let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
-            let plan = RunSpec::of(&plan);
             let kinds = Vec::from_iter(plan.fault_kinds());
             if kinds.contains(&FaultKind::WriteFailure) {
                 assert!(kinds.iter().any(|kind| *kind != FaultKind::WriteFailure));
@@ -255,10 +269,15 @@ fn the_first_seeds_stop_a_node_gracefully_unless_the_scenario_rules_that_out() {
         let mut target = target();
         target.labs = vec!["netns".into()];
         target.beyond.insert(FaultKind::StopGracefully);
-        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let hunt = Hunt::new(
+            Scenario::from_toml(scenario).unwrap(),
+            target,
+            Choices::new(),
+        )
+        .unwrap();
         (0..Hunt::ROUND / 2).any(|seed| {
             let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
-            let kinds = Vec::from_iter(RunSpec::of(&plan).fault_kinds());
+            let kinds = Vec::from_iter(plan.fault_kinds());
             kinds.contains(&FaultKind::StopGracefully)
         })
     };
@@ -274,7 +293,12 @@ fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
         let mut target = target();
         target.labs = vec!["netns".into()];
         target.beyond.insert(FaultKind::PowerLoss);
-        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let hunt = Hunt::new(
+            Scenario::from_toml(scenario).unwrap(),
+            target,
+            Choices::new(),
+        )
+        .unwrap();
         let sharp = (0..).filter(|seed| hunt.style(*seed) == Style::Sharp);
         let plans = sharp
             .take(4)
@@ -295,9 +319,8 @@ fn a_single_node_loses_power_in_every_sharp_run_if_it_has_to_survive_that() {
 #[test]
 fn an_episode_on_real_servers_leaves_most_of_a_short_run_to_the_clients() {
     for plan in plans("time = '12s'\nhunt.failover = '3s'", Style::Sharp, 16) {
-        let spec = RunSpec::of(&plan);
-        let episodes = spec
-            .keys()
+        let episodes = plan
+            .keys
             .triggers
             .iter()
             .filter_map(|trigger| trigger.episode);
@@ -305,8 +328,8 @@ fn an_episode_on_real_servers_leaves_most_of_a_short_run_to_the_clients() {
     }
 }
 
-fn plan(hunt: &Hunt, seed: u64) -> RunSpec {
-    RunSpec::of(&Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap())
+fn plan(hunt: &Hunt, seed: u64) -> Plan {
+    Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap()
 }
 
 #[test]
@@ -357,7 +380,12 @@ fn each_workload_soon_meets_each_kind_of_fault() {
         let mut target = target();
         target.labs.push("sim".into());
         target.models.extend([Model::Txn, Model::Watch]);
-        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let hunt = Hunt::new(
+            Scenario::from_toml(scenario).unwrap(),
+            target,
+            Choices::new(),
+        )
+        .unwrap();
         let others = hunt.workloads().len() as u64 - 1;
         assert!(others >= 5);
         let seeds = seeds_until_all_pairs(&hunt, 7 * Hunt::ROUND);
@@ -375,10 +403,10 @@ fn the_runs_of_a_slow_system_have_its_pace_unless_the_scenario_sets_a_rate() {
     slow.set_pace(4);
     let first = slow.first_runs(0).into_iter().chain(slow.baseline_run(0));
     for draft in first.chain((0..Hunt::ROUND).map(|seed| slow.draft(seed).unwrap())) {
-        let plan = RunSpec::of(&Plan::resolve(draft, slow.target()).unwrap());
+        let plan = Plan::resolve(draft, slow.target()).unwrap();
         assert!(plan.rate <= 4 && plan.time.as_secs() >= 25, "{}", plan.seed);
         assert!(
-            plan.keys()
+            plan.keys
                 .triggers
                 .iter()
                 .all(|trigger| trigger.until.is_none())
@@ -393,7 +421,7 @@ fn the_runs_of_a_slow_system_have_its_pace_unless_the_scenario_sets_a_rate() {
 fn a_scenario_with_its_own_rate_gets_a_backlog_only_if_it_asks() {
     let backlogs = |scenario| {
         let hunt = hunt(scenario);
-        let triggers = (0..20).flat_map(|seed| plan(&hunt, seed).keys().triggers.clone());
+        let triggers = (0..20).flat_map(|seed| plan(&hunt, seed).keys.triggers.clone());
         Vec::from_iter(triggers.filter_map(|trigger| Some(trigger.until?.updates)))
     };
     assert_eq!(backlogs(""), [6_000]);
@@ -407,7 +435,7 @@ fn a_setting_that_needs_clocks_is_never_drawn_under_skewed_ones() {
     target.labs = vec!["sim".into()];
     target.faults = [FaultKind::ClockSkew, FaultKind::Halves].into();
     target.settings.insert("leases".into(), "off".into());
-    let scenario = Draft::from_toml("hunt.settings.leases = ['on']").unwrap();
+    let scenario = Scenario::from_toml("hunt.settings.leases = ['on']").unwrap();
     let mut hunt = Hunt::new(scenario, target, Choices::new()).unwrap();
     let mut promises = Promises::default();
     promises.settings_that_need_clocks.push("leases".into());
@@ -439,11 +467,16 @@ fn every_scenario_has_a_baseline_run_without_faults() {
     ] {
         let mut target = target();
         target.labs.push("sim".into());
-        let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap();
+        let hunt = Hunt::new(
+            Scenario::from_toml(scenario).unwrap(),
+            target,
+            Choices::new(),
+        )
+        .unwrap();
         let draft = hunt.baseline_run(4).unwrap();
         let first_run = is_first_run.then(|| draft.clone());
         assert_eq!(hunt.first_run_without_faults(4), first_run, "{scenario}");
-        let plan = RunSpec::of(&Plan::resolve(draft, hunt.target()).unwrap());
+        let plan = Plan::resolve(draft, hunt.target()).unwrap();
         assert_eq!(plan.fault_kinds().count(), 0, "{scenario}");
         assert_eq!(plan.time.as_secs(), seconds, "{scenario}");
         assert_eq!(plan.script.is_some(), scenario == calls);

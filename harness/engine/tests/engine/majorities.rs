@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use testimony_engine::finding::{Severity, Symptom};
 use testimony_engine::proof::{Excuse, MajorityRecord};
-use testimony_engine::{Draft, FaultKind, NodeName, Plan};
+use testimony_engine::{FaultKind, NodeName, Plan, Scenario};
 
 use crate::fixture::resolve;
 use crate::lab::{self, Options, Outcome, Real};
@@ -28,7 +28,7 @@ fn plan(nodes: u32, way: &str, killed: &[&str]) -> Plan {
             index * 2
         );
     }
-    resolve(Draft::from_toml(&text).unwrap())
+    resolve(Scenario::from_toml(&text).unwrap())
 }
 
 fn options(real: Real) -> Options {

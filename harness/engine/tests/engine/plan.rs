@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use testimony_engine::{
-    ClientPlace, Draft, FaultKind, NemesisDraft, Plan, PlanError, PlannedInjection, ProcessId,
-    RunProfile, SpanRange, WorkloadKind,
+    ClientPlace, FaultKind, NemesisDraft, Plan, PlanError, PlannedInjection, ProcessId, RunProfile,
+    Scenario, SpanRange, WorkloadKind,
 };
 
 use crate::fixture::{draft, plan, resolve, target};
@@ -16,7 +16,7 @@ fn refusal(text: &str) -> String {
     } else {
         "seed = 1\n"
     };
-    let draft = Draft::from_toml(&format!("{seed}{text}"));
+    let draft = Scenario::from_toml(&format!("{seed}{text}"));
     let resolved = draft.and_then(|draft| Plan::resolve(draft, &target()));
     resolved.expect_err(text).to_string()
 }
@@ -31,10 +31,10 @@ proptest! {
 
     #[test]
     fn a_plan_is_read_as_it_is_written_both_as_plan_and_as_draft(seed: u64, nodes in 1_u32..9) {
-        let plan = resolve(Draft { nodes: Some(nodes), ..draft(seed) });
+        let plan = resolve(Scenario { nodes: Some(nodes), ..draft(seed) });
         let text = plan.to_toml();
         prop_assert_eq!(&Plan::from_toml(&text).unwrap(), &plan);
-        prop_assert_eq!(&resolve(Draft::from_toml(&text).unwrap()), &plan);
+        prop_assert_eq!(&resolve(Scenario::from_toml(&text).unwrap()), &plan);
     }
 }
 
@@ -62,7 +62,7 @@ fn a_partial_scenario_is_filled_up() {
         [workload]
         name = 'counter'
     ";
-    let plan = resolve(Draft::from_toml(text).unwrap());
+    let plan = resolve(Scenario::from_toml(text).unwrap());
     assert_eq!(
         (plan.target.as_str(), plan.mode.as_deref()),
         ("store", Some("weak"))
@@ -89,7 +89,7 @@ fn a_nemesis_table_sets_weights_spans_and_overlap() {
         gap = '200ms..300ms'
         overlap = 0
     ";
-    let plan = resolve(Draft::from_toml(text).unwrap());
+    let plan = resolve(Scenario::from_toml(text).unwrap());
     assert!(plan.injections.len() > 15);
     let usual = |injection: &testimony_engine::PlannedInjection| {
         injection.kind == FaultKind::KillOne && injection.duration <= Duration::from_secs(1)
@@ -104,7 +104,7 @@ fn no_nemesis_is_an_empty_schedule() {
         "nemesis = { kinds = [] }",
         "injections = []",
     ] {
-        let draft = Draft::from_toml(&format!("seed = 1\n{nemesis}")).unwrap();
+        let draft = Scenario::from_toml(&format!("seed = 1\n{nemesis}")).unwrap();
         assert_eq!(resolve(draft).injections, [], "{nemesis}");
     }
 }
@@ -124,7 +124,7 @@ fn listed_injections_win_over_the_drawing_and_are_sorted_and_numbered() {
         kind = 'kill-one'
         fault = { do = 'kill', nodes = ['n4'] }
     ";
-    let plan = resolve(Draft::from_toml(text).unwrap());
+    let plan = resolve(Scenario::from_toml(text).unwrap());
     let order: Vec<_> = plan
         .injections
         .iter()
@@ -139,7 +139,7 @@ fn listed_injections_win_over_the_drawing_and_are_sorted_and_numbered() {
 #[test]
 fn a_bug_brings_its_own_run_unless_a_nemesis_is_chosen() {
     let bug = Some("forgetful".to_owned());
-    let own = resolve(Draft {
+    let own = resolve(Scenario {
         bug: bug.clone(),
         ..draft(1)
     });
@@ -154,7 +154,7 @@ fn a_bug_brings_its_own_run_unless_a_nemesis_is_chosen() {
     );
     assert_eq!(own.settings["snapshot-every"], "50");
     let nemesis = Some(NemesisDraft::only([FaultKind::PauseOne]));
-    let chosen = resolve(Draft {
+    let chosen = resolve(Scenario {
         bug,
         nemesis,
         ..draft(1)
@@ -181,7 +181,7 @@ fn a_mode_changes_the_run_of_its_target_and_keeps_the_rest() {
     };
     target.mode_profiles.insert("weak".into(), weak);
     let run = |name: &str| {
-        let draft = Draft {
+        let draft = Scenario {
             target: Some(name.to_owned()),
             ..draft(1)
         };
@@ -203,7 +203,7 @@ fn other_faults_last_as_long_as_those_of_the_target() {
         duration: Some(SpanRange::millis(4_000, 5_000)),
         ..NemesisDraft::only([FaultKind::IsolateLeader])
     };
-    let chosen = Draft {
+    let chosen = Scenario {
         nemesis: Some(NemesisDraft::from_words("kill-one").unwrap()),
         ..draft(1)
     };
@@ -217,7 +217,7 @@ fn other_faults_last_as_long_as_those_of_the_target() {
 #[test]
 fn a_user_wins_over_a_bug_in_each_single_choice() {
     let bug = Some("forgetful".to_owned());
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         bug,
         nodes: Some(7),
         ..draft(1)
@@ -230,7 +230,7 @@ fn a_bug_is_shown_on_a_small_cluster_with_the_faults_that_it_can_have() {
     let mut target = target();
     let kinds = [FaultKind::MajoritiesRing, FaultKind::KillOne];
     target.bugs[0].profile.nemesis = NemesisDraft::only(kinds);
-    let small = |nodes| Draft {
+    let small = |nodes| Scenario {
         bug: Some("forgetful".to_owned()),
         nodes: Some(nodes),
         ..draft(1)
@@ -254,10 +254,10 @@ fn a_bug_is_shown_on_a_small_cluster_with_the_faults_that_it_can_have() {
 
 #[test]
 fn the_command_line_wins_over_a_file() {
-    let file = Draft::from_toml(&plan(3).to_toml()).unwrap();
-    let over = Draft {
+    let file = Scenario::from_toml(&plan(3).to_toml()).unwrap();
+    let over = Scenario {
         time: Some(Duration::from_secs(60)),
-        ..Draft::default()
+        ..Scenario::default()
     };
     let longer = resolve(file.clone().overlay(over));
     assert_eq!(longer.time, Duration::from_secs(60));
@@ -266,23 +266,23 @@ fn the_command_line_wins_over_a_file() {
         plan(3).injections,
         "the file's schedule stays"
     );
-    let over = Draft {
+    let over = Scenario {
         nemesis: Some(NemesisDraft::from_words("none").unwrap()),
-        ..Draft::default()
+        ..Scenario::default()
     };
     assert_eq!(resolve(file.overlay(over)).injections, []);
 }
 
 #[test]
 fn another_workload_on_the_command_line_brings_its_own_mix() {
-    let file = Draft::from_toml(&plan(3).to_toml()).unwrap();
+    let file = Scenario::from_toml(&plan(3).to_toml()).unwrap();
     let counter = testimony_engine::WorkloadDraft {
         name: Some(WorkloadKind::Counter),
         ..Default::default()
     };
-    let over = Draft {
+    let over = Scenario {
         workload: Some(counter),
-        ..Draft::default()
+        ..Scenario::default()
     };
     let plan = resolve(file.overlay(over));
     assert_eq!(plan.workload.mix, WorkloadKind::Counter.default_mix());
@@ -293,7 +293,7 @@ fn clients_are_beside_nodes_only_where_the_network_has_places() {
     let mut placed = target();
     placed.labs.push("netns".into());
     let resolve = |lab: &str, place: Option<ClientPlace>| {
-        let draft = Draft {
+        let draft = Scenario {
             lab: Some(lab.to_owned()),
             clients_at: place,
             ..draft(1)
@@ -326,20 +326,20 @@ fn the_largest_seed_survives() {
 #[test]
 fn without_a_seed_there_is_no_plan() {
     assert_eq!(
-        Plan::resolve(Draft::default(), &target()),
+        Plan::resolve(Scenario::default(), &target()),
         Err(PlanError::NoSeed)
     );
 }
 
 #[test]
 fn a_time_in_which_no_fault_fits_is_refused() {
-    let draft = Draft {
+    let draft = Scenario {
         time: Some(Duration::from_millis(20)),
         ..draft(1)
     };
     let only = NemesisDraft::only([FaultKind::KillAll]);
     let error = Plan::resolve(
-        Draft {
+        Scenario {
             nemesis: Some(only),
             ..draft
         },

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use testimony_engine::{Draft, Fault, FaultKind, Plan, PlanError, TargetInfo};
+use testimony_engine::{Fault, FaultKind, Plan, PlanError, Scenario, TargetInfo};
 
 use crate::fixture::{draft, target};
 
@@ -17,7 +17,7 @@ fn offering(faults: impl IntoIterator<Item = FaultKind>) -> TargetInfo {
 }
 
 fn planned(scenario: &str) -> Result<Plan, PlanError> {
-    let draft = draft(1).overlay(Draft::from_toml(scenario)?);
+    let draft = draft(1).overlay(Scenario::from_toml(scenario)?);
     Plan::resolve(draft, &offering(FaultKind::of_crashes()))
 }
 
@@ -45,7 +45,8 @@ fn losses(plan: &Plan) -> Vec<Loss> {
 
 #[test]
 fn programs_of_the_first_release_draw_none() {
-    let all = Draft::from_toml("seed = 1\nlab = 'netns'\ntime = '20m'\nnemesis = 'all'").unwrap();
+    let all =
+        Scenario::from_toml("seed = 1\nlab = 'netns'\ntime = '20m'\nnemesis = 'all'").unwrap();
     for target in [offering(FaultKind::ALL), offering(FaultKind::of_crashes())] {
         let plan = Plan::resolve(all.clone(), &target).unwrap();
         assert!(plan.injections.len() > 500 && losses(&plan).is_empty());

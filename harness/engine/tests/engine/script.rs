@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use testimony_engine::{
-    Command, Draft, Plan, PlannedCall, Recovery, RunSpec, Script, WorkloadKind, WorkloadParams,
+    Command, Plan, PlannedCall, Recovery, Scenario, Script, WorkloadKind, WorkloadParams,
 };
 use testimony_history::{Function, Value};
 
@@ -75,9 +75,9 @@ fn calls_of_one_client_wait_for_each_other() {
 }
 
 fn shrunk(plan: &Plan) -> Plan {
-    let mut spec = RunSpec::of(plan);
-    spec.change_keys(|keys| keys.shrunk = true);
-    spec.into_plan()
+    let mut spec = plan.clone();
+    spec.keys.shrunk = true;
+    spec
 }
 
 #[test]
@@ -151,13 +151,13 @@ fn a_listed_plan_is_read_as_it_is_written() {
     let plan = listed(vec![call(7, 2, "n2", "cas", Some("[null,\"a\"]"))]);
     let text = plan.to_toml();
     assert_eq!(Plan::from_toml(&text), Ok(plan.clone()));
-    let draft = Draft::from_toml(&text).unwrap();
+    let draft = Scenario::from_toml(&text).unwrap();
     assert_eq!(Plan::resolve(draft, &target()), Ok(plan.clone()));
     let faultless = Plan {
         injections: Vec::new(),
         ..plan
     };
-    let draft = Draft::from_toml(&faultless.to_toml()).unwrap();
+    let draft = Scenario::from_toml(&faultless.to_toml()).unwrap();
     assert_eq!(resolve(draft), faultless);
 }
 

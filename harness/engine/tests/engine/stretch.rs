@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use testimony_engine::{
-    Command, Draft, Nanos, NodeName, Phase, Plan, Recovery, Shortcoming, Trouble,
+    Command, Nanos, NodeName, Phase, Plan, Recovery, Scenario, Shortcoming, Trouble,
 };
 
 use crate::fixture::{resolve, short_plan};
@@ -37,7 +37,7 @@ fn listed(keys: &str, injections: &[(&str, &str, &str)]) -> Plan {
         "seed = 3\ntime = '6s'\n{keys}\n{}",
         String::from_iter(tables)
     );
-    resolve(Draft::from_toml(&text).unwrap())
+    resolve(Scenario::from_toml(&text).unwrap())
 }
 
 fn three_kills(keys: &str) -> Plan {

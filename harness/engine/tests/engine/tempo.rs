@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::{Command, Draft, Nanos, Plan, RunSpec};
+use testimony_engine::{Command, Nanos, Plan, Scenario};
 
 use crate::fixture::{resolve, target};
 use crate::lab::{self, Options, Outcome, Real};
@@ -21,7 +21,7 @@ fn listed(tempo: &str, faults: &[(f64, &str)]) -> Plan {
     };
     let tables = String::from_iter(faults.iter().map(table));
     let text = format!("seed = 3\nrate = 10\ntime = '8s'\n{tempo}\n{tables}");
-    resolve(Draft::from_toml(&text).unwrap())
+    resolve(Scenario::from_toml(&text).unwrap())
 }
 
 /// Runs the plan on a cluster whose elections and heals take so many seconds longer than usual.
@@ -96,10 +96,10 @@ fn a_run_that_owes_a_failover_waits_for_the_first_only() {
 #[test]
 fn a_plan_says_whether_its_run_owes_a_failover_and_waits_for_it() {
     let keys_of = |text: &str| {
-        let plan = resolve(Draft::from_toml(text).unwrap());
-        let stored = resolve(Draft::from_toml(&plan.to_toml()).unwrap());
+        let plan = resolve(Scenario::from_toml(text).unwrap());
+        let stored = resolve(Scenario::from_toml(&plan.to_toml()).unwrap());
         assert_eq!(stored, plan);
-        let keys = RunSpec::of(&plan).keys().clone();
+        let keys = &plan.keys;
         (keys.require_failover.is_some(), keys.awaits_failover)
     };
     let listed = format!("[[injections]]\nat = '0s'\nduration = '1s'\n{KILL_LEADER}");
@@ -141,7 +141,7 @@ fn a_fault_can_last_until_a_majority_makes_progress_or_has_stalled() {
 fn drawn_faults_that_follow_a_slow_failover_all_begin_and_are_healed() {
     for seed in 0..12 {
         let text = format!("seed = {seed}\nrate = 5\ntime = '8s'\nnemesis = 'all'\n{MEASURED}");
-        let plan = resolve(Draft::from_toml(&text).unwrap());
+        let plan = resolve(Scenario::from_toml(&text).unwrap());
         let outcome = run(&plan, seed, 0);
         for trouble in &outcome.summary.troubles {
             assert_eq!(trouble.reason, "its nodes turned out to be the same");
@@ -159,9 +159,9 @@ fn only_drawn_faults_of_the_default_lengths_get_a_measured_tempo() {
     let system = "[system.start]\ncommand = ['x']\n[system.client]\ncommand = ['y']\nleader = true";
     let mut own = target();
     own.name = "own".into();
-    let resolved = |text: &str| Plan::resolve(Draft::from_toml(text).unwrap(), &own).unwrap();
+    let resolved = |text: &str| Plan::resolve(Scenario::from_toml(text).unwrap(), &own).unwrap();
     let is_measured = |plan: &Plan| {
-        let tempo = RunSpec::of(plan).keys().tempo.clone();
+        let tempo = plan.keys.tempo.clone();
         tempo.is_some_and(|tempo| tempo.measured)
     };
     let with = |keys: &str| resolved(&format!("seed = 1\n{keys}\n{system}"));
@@ -182,7 +182,7 @@ fn only_drawn_faults_of_the_default_lengths_get_a_measured_tempo() {
 
 #[test]
 fn a_tempo_that_could_have_no_effect_is_refused() {
-    let draft = Draft::from_toml(&format!("seed = 1\n{MEASURED}")).unwrap();
+    let draft = Scenario::from_toml(&format!("seed = 1\n{MEASURED}")).unwrap();
     let mut leaderless = target();
     let mut simulated = target();
     leaderless.leaderless = true;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use testimony_engine::workload::steps::{self, Access, Step};
 use testimony_engine::{
-    Command, Conductor, Draft, Nanos, Plan, RunSummary, Shortcoming, Signal, WorkloadKind,
+    Command, Conductor, Nanos, Plan, RunSummary, Scenario, Shortcoming, Signal, WorkloadKind,
 };
 use testimony_history::{Call, Ending, Model, Value};
 
@@ -44,7 +44,7 @@ fn conduct(kind: WorkloadKind, aborts: fn(&[Step]) -> bool) -> (RunSummary, Stor
     let text = format!("seed = 3\ntime = '5s'\nnemesis = 'none'\nworkload.name = '{kind}'");
     let mut target = fixture::target();
     target.models.push(Model::Txn);
-    let plan = Plan::resolve(Draft::from_toml(&text).unwrap(), &target).unwrap();
+    let plan = Plan::resolve(Scenario::from_toml(&text).unwrap(), &target).unwrap();
     let mut conductor = Conductor::new(&plan);
     let mut store = Store::default();
     let mut now = Nanos::ZERO;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use testimony_engine::plan::virtual_lab::{Fingerprint, Virtual};
-use testimony_engine::{Draft, Happening, InjectionRecord, Plan, StatusSample, story};
+use testimony_engine::{Happening, InjectionRecord, Plan, Scenario, StatusSample, story};
 use testimony_history::{ReadOptions, read};
 
 use crate::fixture::target;
@@ -19,7 +19,7 @@ environment = { ODD = "a\"b\n[c]" }
 fn resolved(text: &str, lab: &str) -> Plan {
     let mut target = target();
     target.labs = vec![lab.to_owned()];
-    let mut draft = Draft::from_toml(text).expect("it is a scenario");
+    let mut draft = Scenario::from_toml(text).expect("it is a scenario");
     draft.lab = None;
     Plan::resolve(draft, &target).expect("it can be run")
 }
@@ -31,21 +31,21 @@ fn a_stamped_plan_is_read_as_it_is_written_both_as_plan_and_as_draft() {
         .files
         .insert("/a \"b\".so".to_owned(), "00".to_owned());
     let plan =
-        resolved(SCENARIO, "virtual").with_boxed(|virtual_lab| virtual_lab.ran = Some(stamp));
-    assert_eq!(plan.boxed().interleaving, u64::MAX);
+        resolved(SCENARIO, "virtual").with_virtual_lab(|virtual_lab| virtual_lab.ran = Some(stamp));
+    assert_eq!(plan.virtual_lab.interleaving, u64::MAX);
     let text = plan.to_toml();
     assert!(text.contains("\n[virtual.ran.files]\n"), "{text}");
     assert_eq!(Plan::from_toml(&text).unwrap(), plan);
     assert_eq!(resolved(&text, "virtual"), plan);
     assert_eq!(plan.interleaved(u64::MAX), plan);
-    assert_eq!(plan.interleaved(1).boxed().ran, None);
+    assert_eq!(plan.interleaved(1).virtual_lab.ran, None);
 }
 
 #[test]
 fn other_labs_keep_only_the_variables_that_a_search_would_need() {
     let mut kept = Virtual::default();
     kept.inherit.insert("MISTAKE".to_owned());
-    assert_eq!(resolved(SCENARIO, "process").boxed(), kept);
+    assert_eq!(resolved(SCENARIO, "process").virtual_lab, kept);
     assert!(!resolved(SCENARIO, "sim").to_toml().contains("[virtual"));
     assert!(
         !resolved("seed = 3", "process")
@@ -56,7 +56,7 @@ fn other_labs_keep_only_the_variables_that_a_search_would_need() {
 
 #[test]
 fn a_misspelt_key_of_the_table_is_refused_with_its_line() {
-    let error = Draft::from_toml("seed = 1\n[virtual]\ninherits = []").unwrap_err();
+    let error = Scenario::from_toml("seed = 1\n[virtual]\ninherits = []").unwrap_err();
     let error = error.to_string();
     assert!(
         error.contains("line 3") && error.contains("`inherit`"),
@@ -108,19 +108,6 @@ fn a_recording_tells_its_calls_faults_and_leaders_in_the_order_of_time() {
         Vec::from_iter(told),
         ["write 1", "kill n1", "n1", "n2", "info: timeout"]
     );
-}
-
-#[test]
-fn a_hidden_table_that_cannot_be_read_is_refused() {
-    for setting in ["virtual = 'interleaving = oops'", "virtual = 'other = {}'"] {
-        let draft = Draft::from_toml(&format!("seed = 1\n[settings]\n{setting}")).unwrap();
-        let error = Plan::resolve(draft, &crate::fixture::target()).unwrap_err();
-        assert!(
-            error
-                .to_string()
-                .starts_with("remove `virtual` from [settings]")
-        );
-    }
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_engine::workload::Workload;
 use testimony_engine::{
-    Draft, Mix, Nanos, NemesisDraft, ProcessId, WorkloadDraft, WorkloadKind, WorkloadParams,
+    Mix, Nanos, NemesisDraft, ProcessId, Scenario, WorkloadDraft, WorkloadKind, WorkloadParams,
 };
 use testimony_history::{Answer, Call, Ending, Function, Value};
 
@@ -16,7 +16,7 @@ fn calls_of(seed: u64, kind: WorkloadKind) -> Vec<Call> {
         name: Some(kind),
         ..WorkloadDraft::default()
     };
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         workload: Some(workload),
         ..draft(seed)
     });
@@ -207,7 +207,7 @@ fn one_more_draw_in_the_workload_does_not_change_the_schedule() {
         keys: Some(9),
         ..WorkloadDraft::default()
     };
-    let changed = resolve(Draft {
+    let changed = resolve(Scenario {
         workload: Some(other),
         ..draft(7)
     });
@@ -220,7 +220,7 @@ fn other_faults_do_not_change_the_first_operations() {
         let seen = lab::run(&plan, &lab::options(7)).seen;
         seen.into_iter().take(100).map(|seen| seen.call).collect()
     };
-    let quiet = resolve(Draft {
+    let quiet = resolve(Scenario {
         nemesis: Some(NemesisDraft::only([])),
         ..draft(7)
     });
@@ -235,7 +235,7 @@ fn a_process_releases_only_what_it_holds_and_holds_one_lock_at_a_time() {
             name: Some(WorkloadKind::Lock),
             ..WorkloadDraft::default()
         };
-        let plan = resolve(Draft {
+        let plan = resolve(Scenario {
             workload: Some(workload),
             ..draft(seed)
         });
@@ -301,7 +301,7 @@ fn run_of(kind: WorkloadKind, offsets: Option<u32>) -> Vec<lab::Seen> {
         offsets,
         ..WorkloadDraft::default()
     };
-    let plan = resolve(Draft {
+    let plan = resolve(Scenario {
         workload: Some(workload),
         ..draft(4)
     });
@@ -390,7 +390,7 @@ fn sets_are_mostly_asked_for_what_was_added() {
 fn a_scenario_may_call_a_weight_by_the_name_that_its_workload_gives_it() {
     let mix = |name: &str, weights: &str| {
         let text = format!("workload = {{ name = '{name}', mix = {{ {weights} }} }}");
-        let draft = testimony_engine::Draft::from_toml(&text);
+        let draft = testimony_engine::Scenario::from_toml(&text);
         draft.map(|draft| draft.workload.unwrap().mix.unwrap())
     };
     for (name, own, stored) in [

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use testimony_engine::{Draft, FaultKind, Nanos, NemesisDraft};
+use testimony_engine::{FaultKind, Nanos, NemesisDraft, Scenario};
 use testimony_history::{Call, Ending, Function, Value};
 
 use crate::fixture::{draft, plan, resolve};
@@ -99,7 +99,7 @@ fn shown(seen: &Seen) -> Option<Value> {
     }
 }
 
-fn found(flaw: Flaw, seeds: Range<u64>, draft: impl Fn(u64) -> Draft) -> u64 {
+fn found(flaw: Flaw, seeds: Range<u64>, draft: impl Fn(u64) -> Scenario) -> u64 {
     let hits = seeds.filter(|&seed| {
         let options = Options {
             flaw,
@@ -202,7 +202,7 @@ fn a_store_that_loses_a_single_update_is_seen_in_about_half_of_the_runs() {
 
 #[test]
 fn a_leader_that_takes_its_last_updates_with_it_is_seen_in_most_runs() {
-    let killing = |seed| Draft {
+    let killing = |seed| Scenario {
         nemesis: Some(NemesisDraft::only([FaultKind::KillLeader])),
         ..draft(seed)
     };
@@ -212,7 +212,7 @@ fn a_leader_that_takes_its_last_updates_with_it_is_seen_in_most_runs() {
 
 #[test]
 fn a_deposed_leader_that_answers_reads_is_seen_in_most_runs() {
-    let isolating = |seed| Draft {
+    let isolating = |seed| Scenario {
         nemesis: Some(NemesisDraft::only([
             FaultKind::IsolateLeader,
             FaultKind::Halves,

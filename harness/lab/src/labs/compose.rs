@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, FaultKind, NodeName, NodeStatus, Plan,
-    ProcessId, RunSpec, Target,
+    ProcessId, Target,
 };
 use tokio::time::timeout;
 
@@ -98,7 +98,7 @@ fn docker_command_runner(
 ) -> Result<Arc<Commands>, LabError> {
     let launcher = options.launcher.clone();
     let folder = &options.folder;
-    let spawner = Spawner::for_plan(launcher, &RunSpec::of(plan)).map_err(LabError::Network)?;
+    let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
     Commands::new(spawner, file.compose.clone(), &file.project.name, folder)
         .map(Arc::new)
         .map_err(LabError::write(folder))
@@ -157,7 +157,7 @@ impl ComposeLabBuilder {
     /// the shell for the user's commands. No container is started yet.
     fn build(
         self,
-        plan: &RunSpec,
+        plan: &Plan,
         launcher: Launcher,
         folder: &Folder,
         channels: RunChannels,
@@ -198,12 +198,13 @@ impl ComposeLabBuilder {
 
 /// Creates the state that all containers of a run share.
 fn shared_container_context(
-    plan: &RunSpec,
+    plan: &Plan,
     commands: Arc<Commands>,
     channels: RunChannels,
 ) -> Arc<ContainerContext> {
     let has_readiness_check = plan
-        .description()
+        .system
+        .as_ref()
         .is_some_and(|system| system.ready.is_some() || system.is_led());
     Arc::new(ContainerContext {
         commands,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, LabKind, NodeName, NodeStatus,
-    Plan, ProcessId, RunSpec, Target,
+    Plan, ProcessId, Target,
 };
 
 use crate::lab::Lab;
@@ -60,7 +60,7 @@ struct ExternalCluster {
 }
 
 impl ExternalCluster {
-    fn new(plan: &RunSpec, target: Arc<dyn Target>, host: Arc<LabHost>) -> Result<Self, LabError> {
+    fn new(plan: &Plan, target: Arc<dyn Target>, host: Arc<LabHost>) -> Result<Self, LabError> {
         // The addresses are placeholders, because the target finds each node by its name.
         let nowhere = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
         let node = |name: NodeName| ClusterNode {

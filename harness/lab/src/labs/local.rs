@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use testimony_engine::{
     Action, BoxFuture, Client, ClientOptions, Cluster, Nanos, NodeName, NodeStatus, Plan,
-    ProcessId, RunSpec, Target,
+    ProcessId, Target,
 };
 
 use crate::lab::error::LabError;
@@ -54,7 +54,7 @@ pub async fn run(
 
 /// Assembles a test environment (a lab) whose nodes are local processes. No node is started yet.
 async fn build_lab(
-    plan: &RunSpec,
+    plan: &Plan,
     target: Arc<dyn Target>,
     launcher: Launcher,
     folder: &Folder,
@@ -112,8 +112,8 @@ fn share_network_namespaces(cluster: &LocalCluster, host: &LabHost) {
 }
 
 /// The ids that tell scheduled injections from those of triggers, or `None` without triggers.
-fn scheduled_fault_ids(plan: &RunSpec) -> Option<BTreeSet<u64>> {
-    if plan.keys().triggers.is_empty() {
+fn scheduled_fault_ids(plan: &Plan) -> Option<BTreeSet<u64>> {
+    if plan.keys.triggers.is_empty() {
         return None;
     }
     Some(

@@ -7,7 +7,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::journal::header;
 use testimony_history::Recorder;
 
@@ -28,7 +28,7 @@ pub(crate) struct Recording {
 }
 
 impl Recording {
-    pub(crate) fn create(folder: &Folder, plan: &RunSpec, clock: Clock) -> Result<Self, LabError> {
+    pub(crate) fn create(folder: &Folder, plan: &Plan, clock: Clock) -> Result<Self, LabError> {
         let path = folder.file("history.jsonl");
         let file = File::create(&path).map_err(LabError::write(&path))?;
         let header = header(plan, &started(), &folder.name());

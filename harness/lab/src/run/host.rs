@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use testimony_engine::target::host::{Conversation, Host};
-use testimony_engine::{BoxFuture, NodeName, RunSpec, Target};
+use testimony_engine::{BoxFuture, NodeName, Plan, Target};
 use tokio::sync::mpsc;
 
 use crate::lab::error::LabError;
@@ -40,7 +40,7 @@ struct HostResources {
 impl LabHost {
     /// Makes a host, and hands it to the target.
     pub(crate) fn attach(
-        plan: &RunSpec,
+        plan: &Plan,
         target: &dyn Target,
         launcher: Launcher,
         folder: &Folder,

@@ -14,7 +14,7 @@ use std::time::Duration;
 use testimony_box::inside;
 use testimony_engine::finding::Stream;
 use testimony_engine::trigger::{EventPattern, NodeEvent};
-use testimony_engine::{NodeName, OutputSizes, RunSpec};
+use testimony_engine::{NodeName, OutputSizes, Plan};
 
 use crate::lab::events::EventSink;
 use crate::os::process::{catch_up, secrets_of};
@@ -101,10 +101,10 @@ impl LogFollower {
     }
 
     /// Reports each line to the triggers of `plan`, until the future is dropped.
-    pub(super) async fn report_to(mut self, sink: EventSink, plan: RunSpec) {
+    pub(super) async fn report_to(mut self, sink: EventSink, plan: Plan) {
         let secrets = secrets_of(&plan).unwrap_or_default();
         let mut texts = Vec::new();
-        for trigger in &plan.keys().triggers {
+        for trigger in &plan.keys.triggers {
             if let EventPattern::Log(text) = &trigger.on {
                 texts.push(text.clone());
             }
@@ -120,7 +120,7 @@ impl LogFollower {
                 // Triggers record lines, so of the original they get only the texts they await.
                 let original = secrets.restore(line);
                 let mut reported = line.to_owned();
-                for trigger in &plan.keys().triggers {
+                for trigger in &plan.keys.triggers {
                     if let EventPattern::Log(text) = &trigger.on
                         && original.contains(text)
                         && !reported.contains(text)

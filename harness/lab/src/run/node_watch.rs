@@ -12,7 +12,7 @@ use std::sync::Arc;
 use testimony_engine::finding::{Convergence, Finding, FindingKind, Monitor, Shortage};
 use testimony_engine::proof::{Proof, Unchecked};
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{Conductor, Nanos, NodeName, NodeSource, Phase, RunSpec};
+use testimony_engine::{Conductor, Nanos, NodeName, NodeSource, Phase, Plan};
 use tokio::task::JoinSet;
 
 use super::logs::LogFollower;
@@ -71,7 +71,7 @@ pub(super) struct NodeWatch {
 impl NodeWatch {
     /// Creates the watcher that looks for trouble in the cluster's nodes during a test run: in
     /// their logs, their replicated data and their processes. `plan` selects the checks.
-    pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &RunSpec) -> Self {
+    pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &Plan) -> Self {
         let nodes = &plan.node_names();
         let is_virtual = runs_in_virtual_time(plan);
         let behaviours = plan.behaviours();
@@ -422,16 +422,16 @@ impl NodeWatch {
 }
 
 /// Whether the plan runs in virtual time, as it does in every lab whose runs are repeatable.
-fn runs_in_virtual_time(plan: &RunSpec) -> bool {
+fn runs_in_virtual_time(plan: &Plan) -> bool {
     plan.lab_kind().row().repeatable
 }
 
 /// The nodes that serve clients, if the plan names status fields on which they have to agree.
-fn nodes_that_must_agree(plan: &RunSpec, nodes: &[NodeName]) -> Vec<NodeName> {
-    if plan.keys().findings.agree.is_empty() {
+fn nodes_that_must_agree(plan: &Plan, nodes: &[NodeName]) -> Vec<NodeName> {
+    if plan.keys.findings.agree.is_empty() {
         return Vec::new();
     }
-    let Some(system) = plan.description() else {
+    let Some(system) = &plan.system else {
         return Vec::new();
     };
     nodes
@@ -442,8 +442,8 @@ fn nodes_that_must_agree(plan: &RunSpec, nodes: &[NodeName]) -> Vec<NodeName> {
 }
 
 /// All nodes if the plan has patterns to search their logs for, and otherwise none.
-fn nodes_with_log_patterns(plan: &RunSpec, nodes: &[NodeName]) -> Vec<NodeName> {
-    if plan.keys().findings.log.is_empty() {
+fn nodes_with_log_patterns(plan: &Plan, nodes: &[NodeName]) -> Vec<NodeName> {
+    if plan.keys.findings.log.is_empty() {
         Vec::new()
     } else {
         nodes.to_vec()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use testimony_engine::{RunSpec, RunSummary};
+use testimony_engine::{Plan, RunSummary};
 use tokio::sync::mpsc;
 
 use super::host::command::Shell;
@@ -36,7 +36,7 @@ pub struct LabOptions {
 /// Builds a lab in the folder of the run, with the shell of its target if that has one. It starts
 /// no node.
 pub(crate) type BuildLab =
-    Box<dyn for<'a> FnOnce(&'a RunSpec, Launcher, &'a Folder, RunChannels) -> Building<'a>>;
+    Box<dyn for<'a> FnOnce(&'a Plan, Launcher, &'a Folder, RunChannels) -> Building<'a>>;
 
 type Building<'a> = LocalBoxFuture<'a, Result<BuiltLab, LabError>>;
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::trigger::NodeEvent;
-use testimony_engine::{BoxFuture, ClientOptions, NodeName, ProcessId, RunSpec, Signal};
+use testimony_engine::{BoxFuture, ClientOptions, NodeName, Plan, ProcessId, Signal};
 use testimony_history::{Call, Ending, Function, Property, Recorder, Reply};
 use tokio::sync::{RwLock, mpsc};
 use tokio::task::JoinSet;
@@ -44,7 +44,7 @@ pub(crate) struct Processes {
     tasks: JoinSet<()>,
     /// Where answers are reported, if triggers wait for events.
     events: Option<EventSink>,
-    plan: RunSpec,
+    plan: Plan,
     secrets: Arc<Secrets>,
     /// The timed-out dequeues that may still be answered. `None` unless the checked property
     /// concerns the delivery of queue elements.
@@ -60,7 +60,7 @@ impl Processes {
     /// answers can trigger faults, it also reports them to `events`.
     pub(crate) fn new(
         lab: Arc<dyn Lab>,
-        plan: &RunSpec,
+        plan: &Plan,
         recorder: Arc<Recorder<File>>,
         signals: mpsc::UnboundedSender<Signal>,
         events: Option<EventSink>,
@@ -152,7 +152,7 @@ impl Processes {
 
 /// Returns a tracker for late answers to dequeues, if the plan checks the delivery of a queue's
 /// elements. They matter to no other check.
-fn track_overdue_dequeues_if_needed(plan: &RunSpec) -> Option<Arc<OverdueDequeues>> {
+fn track_overdue_dequeues_if_needed(plan: &Plan) -> Option<Arc<OverdueDequeues>> {
     match plan.property() {
         Property::Promise(promise) if promise.is_of_delivery() => Some(Arc::default()),
         _ => None,

@@ -22,7 +22,7 @@ use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
 use testimony_engine::{
     Action, BoxFuture, ClusterStatus, Command, Conductor, FaultKind, Nanos, NodeName, NodeSource,
-    NodeStatus, Role, RunSpec, RunSummary, Signal, Stretch, span,
+    NodeStatus, Plan, Role, RunSummary, Signal, Stretch, span,
 };
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
@@ -124,7 +124,7 @@ impl RunLoop {
     /// Sets up a test run: creates its output folder and files, builds the lab (the environment in
     /// which the cluster runs), and starts the cluster's nodes.
     pub(super) async fn start(
-        plan: &RunSpec,
+        plan: &Plan,
         build_lab: BuildLab,
         mut options: LabOptions,
     ) -> Result<Self, LabError> {
@@ -165,7 +165,7 @@ impl RunLoop {
         // they can trigger a fault.
         let (signal_sender, signals) = mpsc::unbounded_channel();
         let recorder = Arc::clone(recording.recorder());
-        let conductor = Conductor::of(plan);
+        let conductor = Conductor::new(plan);
         let event_sink = EventSink::new(&node_names, signal_sender.clone());
         let event_sink = conductor.wants_events().then_some(event_sink);
         let logs = LogFollower::new(&folder, &node_names);
@@ -583,7 +583,7 @@ fn raise_open_file_limit() {
 fn create_fault_journal(
     path: &Path,
     recording: &Recording,
-    plan: &RunSpec,
+    plan: &Plan,
 ) -> Result<Journal<File>, LabError> {
     let file = File::create(path).map_err(LabError::write(path))?;
     Ok(Journal::new(file, Arc::clone(recording.recorder())).following_exits(plan))
@@ -643,7 +643,7 @@ fn report_events(
     lab: &dyn Lab,
     logs: LogFollower,
     sink: Option<&EventSink>,
-    plan: &RunSpec,
+    plan: &Plan,
 ) -> JoinSet<()> {
     let mut reporter = JoinSet::new();
     if let Some(sink) = sink {
@@ -713,7 +713,7 @@ fn describe_status(lab: &dyn Lab, status: &ClusterStatus) -> String {
 }
 
 /// Lists the nodes, and the services if the lab starts them itself.
-fn names_with_data_folders(plan: &RunSpec) -> Vec<NodeName> {
+fn names_with_data_folders(plan: &Plan) -> Vec<NodeName> {
     let mut names = plan.node_names();
     if plan.lab_kind().row().nodes == NodeSource::Started {
         names.extend(plan.service_names());

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use tempfile::TempDir;
-use testimony_engine::{Draft, InjectionRecord, Plan, StatusSample, Target};
+use testimony_engine::{InjectionRecord, Plan, Scenario, StatusSample, Target};
 use testimony_history::{Kind, Process, ReadOptions, Recording, Value};
 use tokio::sync::mpsc;
 
@@ -87,7 +87,7 @@ impl Scene {
 }
 
 fn plan(text: &str) -> Plan {
-    Plan::resolve(Draft::from_toml(text).unwrap(), &Fake::default().info()).unwrap()
+    Plan::resolve(Scenario::from_toml(text).unwrap(), &Fake::default().info()).unwrap()
 }
 
 /// The processes whose command line names a node's folder in that run.

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::{Draft, Plan};
+use testimony_engine::{Plan, Scenario};
 use testimony_lab::sim::{SimOptions, simulate};
 
 const SEED: u64 = 7;
@@ -26,12 +26,12 @@ fn a_plan_gives_these_bytes_everywhere() {
         if target.name == "tikv-raft" || !target.labs.iter().any(|lab| lab == "sim") {
             continue;
         }
-        let draft = Draft {
+        let draft = Scenario {
             seed: Some(SEED),
             target: Some(target.name.clone()),
             lab: Some("sim".to_owned()),
             time: Some(TIME),
-            ..Draft::default()
+            ..Scenario::default()
         };
         let plan = Plan::resolve(draft, &target).expect("the plan is possible");
         let options = SimOptions {

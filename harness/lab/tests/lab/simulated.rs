@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use prerequisites::{cluster_seeds, seeds};
 use testimony_checker::{Budget, Verdict};
-use testimony_engine::{Draft, FaultKind, NemesisDraft, Plan, Recovery};
+use testimony_engine::{FaultKind, NemesisDraft, Plan, Recovery, Scenario};
 use testimony_history::{Event, Process, ReadOptions, read};
 use testimony_lab::sim::{SimOptions, Simulated, simulate};
 
@@ -16,11 +16,11 @@ mod state_machines;
 mod stories;
 mod triggers;
 
-fn plan(seed: u64, change: impl FnOnce(&mut Draft)) -> Plan {
-    let mut draft = Draft {
+fn plan(seed: u64, change: impl FnOnce(&mut Scenario)) -> Plan {
+    let mut draft = Scenario {
         seed: Some(seed),
         lab: Some("sim".to_owned()),
-        ..Draft::default()
+        ..Scenario::default()
     };
     change(&mut draft);
     Plan::resolve(draft, &testimony_systems::bundled::raft::info()).expect("the plan is possible")

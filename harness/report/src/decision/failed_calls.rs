@@ -73,7 +73,8 @@ pub(super) fn gaps(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
 /// Leaves the run open for each success, each redirect and each 404 of a read that the scenario
 /// does not list. Such an answer may be wrong, and only the user can know what a status means.
 pub(super) fn unlisted_statuses(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
-    let (Some(seen), Some(system)) = (evidence.observations(), evidence.plan.description()) else {
+    let (Some(seen), Some(system)) = (evidence.observations(), evidence.plan.system.as_ref())
+    else {
         return Vec::new();
     };
 

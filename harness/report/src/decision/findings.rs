@@ -82,7 +82,7 @@ fn has_not_served(events: &[Event], node: &NodeName, since: Nanos) -> bool {
 
 /// Adds a stall if fewer calls completed than the plan requires.
 fn low_availability(evidence: &Evidence<'_>, findings: &mut Vec<Finding>) {
-    let Some(required) = evidence.plan.keys().require_availability else {
+    let Some(required) = evidence.plan.keys.require_availability else {
         return;
     };
     let completed = evidence.summary.completed();
@@ -208,7 +208,7 @@ fn find_recurring_symptom(evidence: &Evidence<'_>, gaps: &[Gap]) -> Option<usize
     let gap = &gaps[index];
 
     // The plan of a repeated run names the proofs that the earlier run left open.
-    let has_recurred = evidence.plan.keys().findings.recurred.contains(&gap.proof);
+    let has_recurred = evidence.plan.keys.findings.recurred.contains(&gap.proof);
     let is_cause_unknown = gap.state == ProofState::Open(Blame::Unknown);
     if has_recurred && is_cause_unknown && !evidence.summary.interrupted {
         Some(index)

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use testimony_core::Warning;
 use testimony_engine::finding::{Finding, Severity};
 use testimony_engine::proof::{Blame, BreakOff, Excuse, FailoverRecord, Proof};
-use testimony_engine::{Action, FaultKind, InjectionRecord, RunSpec, Shortcoming};
+use testimony_engine::{Action, FaultKind, InjectionRecord, Plan, Shortcoming};
 
 use super::{Evidence, Gap, ProofState, Reason, failed_calls, owed, unwatched};
 
@@ -42,7 +42,7 @@ pub(super) fn find_all(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap
 
 /// The name of the fault, if commands or requests of the user's carry this action out.
 #[doc(hidden)]
-pub fn own_fault_name(plan: &RunSpec, action: &Action) -> Option<String> {
+pub fn own_fault_name(plan: &Plan, action: &Action) -> Option<String> {
     if let Some((name, ..)) = plan.declared_faults().of(action) {
         return Some(name.to_owned());
     }
@@ -99,7 +99,7 @@ fn uninformative_history(evidence: &Evidence<'_>, _: &[Finding]) -> Vec<Gap> {
     // A crash may need no read, so shrunk and listed calls are judged by their shortcomings. Those
     // also have the better reason for a run that completed nothing.
     let is_measured = plan.has_history()
-        && !plan.keys().shrunk
+        && !plan.keys.shrunk
         && plan.script.is_none()
         && (has_program || evidence.summary.completed() > 0);
 
@@ -129,10 +129,10 @@ fn ineffective_faults(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap>
 
 /// One reason against a pass for each user-defined fault that none of `injections` brought into
 /// effect.
-pub(super) fn ineffective_own_faults(plan: &RunSpec, injections: &[InjectionRecord]) -> Vec<Gap> {
+pub(super) fn ineffective_own_faults(plan: &Plan, injections: &[InjectionRecord]) -> Vec<Gap> {
     // A hunt's chained triggers aim faults at cut-off nodes on purpose, where they may fail. So the
     // hunt as a whole has to show that the fault works, and this run does not.
-    let mut triggers = plan.keys().triggers.iter();
+    let mut triggers = plan.keys.triggers.iter();
     if triggers.any(|trigger| trigger.episode.is_some()) {
         return Vec::new();
     }
@@ -158,7 +158,7 @@ pub(super) fn ineffective_own_faults(plan: &RunSpec, injections: &[InjectionReco
 /// Rules out a pass if faults took the leader away, and no other node led. A shrunk plan keeps only
 /// what its bug needs, and a run that ended early may not have come that far.
 fn missed_failover(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
-    let keys = evidence.plan.keys();
+    let keys = &evidence.plan.keys;
     let record = evidence.observations().and_then(|seen| seen.failover);
     let Some(FailoverRecord::Missed(longest)) = record else {
         return Vec::new();
@@ -192,7 +192,7 @@ fn excused_symptoms(_: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
 fn shortcomings(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap> {
     let plan = evidence.plan;
     // The shrinker leaves only the calls that the bug needs, and a correct system may refuse them.
-    let allows_few_calls = plan.keys().shrunk
+    let allows_few_calls = plan.keys.shrunk
         && (evidence.summary.completed() > 0 || findings.iter().any(Finding::is_violation));
 
     let mut gaps = Vec::new();
@@ -289,7 +289,7 @@ fn blame_for_unread_keys(evidence: &Evidence<'_>) -> Blame {
     let has_silent_service = seen.is_some_and(|seen| seen.has_silent_service);
     if evidence.was_starved() && !is_read_refused(evidence) {
         Blame::Machine
-    } else if !evidence.plan.keys().findings.stall
+    } else if !evidence.plan.keys.findings.stall
         || evidence.has_damaged_data()
         || has_silent_service
     {

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::finding::{Finding, FindingKind};
 use testimony_engine::proof::{Blame, Proof};
 
@@ -65,7 +65,7 @@ fn lacks_faults_before(finding: &Finding, evidence: &Evidence<'_>) -> bool {
     verified * 2 < tries.len() || !gaps::ineffective_own_faults(evidence.plan, &tries).is_empty()
 }
 
-fn counts_calls_of_program(plan: &RunSpec) -> bool {
+fn counts_calls_of_program(plan: &Plan) -> bool {
     let program = plan.workload_program();
     program.is_some_and(|program| program.completed.is_some() || plan.has_history())
 }

@@ -10,7 +10,7 @@ use super::{Evidence, Gap, ProofState, Reason};
 /// replicas agree". A few proofs are always required, and the rest depend on the run's plan.
 pub(super) fn required_proofs(evidence: &Evidence<'_>) -> Vec<Proof> {
     let plan = evidence.plan;
-    let settings = plan.keys();
+    let settings = &plan.keys;
     let enabled_checks = &settings.findings;
 
     let injects_faults = plan.fault_kinds().next().is_some();
@@ -71,7 +71,7 @@ pub(super) fn can_check(evidence: &Evidence<'_>, check: &Unchecked) -> bool {
 fn needs_invariant_check(evidence: &Evidence<'_>) -> bool {
     let plan = evidence.plan;
     plan.lab_kind().is_simulated()
-        && plan.keys().sim.audit
+        && plan.keys.sim.audit
         && can_check(evidence, &Unchecked::Invariants)
 }
 

@@ -86,7 +86,7 @@ impl RunProperties {
     /// What a run checks if it passes.
     pub(super) fn of(evidence: &Evidence<'_>) -> Self {
         let plan = evidence.plan;
-        let rules = &plan.keys().findings;
+        let rules = &plan.keys.findings;
         let seen = evidence.observations();
         let is_simulated = plan.lab_kind().is_simulated();
         let required = owed::required_proofs(evidence);
@@ -116,7 +116,7 @@ impl RunProperties {
         // The lab does not see the processes of a running cluster.
         properties.note(RunProperty::Uptime, plan.external.is_none(), None);
         if is_simulated {
-            let key = (!plan.keys().sim.audit).then_some("sim.audit");
+            let key = (!plan.keys.sim.audit).then_some("sim.audit");
             let is_checked = required.contains(&Proof::Invariants);
             properties.note(RunProperty::Invariants, is_checked, key);
         }
@@ -129,7 +129,7 @@ impl RunProperties {
                 let is_checked = owed::can_check(evidence, &Unchecked::Progress);
                 properties.note(RunProperty::Progress, is_checked, None);
             } else {
-                let is_checked = plan.keys().require_progress.is_some();
+                let is_checked = plan.keys.require_progress.is_some();
                 properties.note(RunProperty::Progress, is_checked, Some("require_progress"));
             }
             if plan.can_take_away() {
@@ -138,7 +138,7 @@ impl RunProperties {
             }
         }
 
-        let is_described = plan.description().is_some();
+        let is_described = plan.system.as_ref().is_some();
         let has_terms = seen.is_none_or(|seen| !seen.lacks_terms);
         let key = if rules.two_leaders {
             is_described.then_some("system.leader.term")

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, from_value, json};
 use testimony_core::Model;
 use testimony_engine::finding::{FindingKind, Severity};
 use testimony_engine::plan::virtual_lab::Fingerprint;
-use testimony_engine::{Draft, FaultKind, Nanos, Plan, TargetInfo};
+use testimony_engine::{FaultKind, Nanos, Plan, Scenario, TargetInfo};
 use testimony_history::{ReadOptions, read};
 
 use super::*;
@@ -126,7 +126,7 @@ impl Case {
         }
     }
 
-    fn plan(&self) -> RunSpec {
+    fn plan(&self) -> Plan {
         let target = TargetInfo {
             name: "own".into(),
             labs: vec!["process".into()],
@@ -143,8 +143,7 @@ impl Case {
             )
             .join("\n");
         }
-        let plan = Plan::resolve(Draft::from_toml(&text).unwrap(), &target).unwrap();
-        let plan = RunSpec::of(&plan);
+        let plan = Plan::resolve(Scenario::from_toml(&text).unwrap(), &target).unwrap();
         if !self.box_differed {
             return plan;
         }
@@ -157,7 +156,7 @@ impl Case {
         self.decide_with(&self.plan())
     }
 
-    fn decide_with(&self, plan: &RunSpec) -> Decision {
+    fn decide_with(&self, plan: &Plan) -> Decision {
         let summary: RunSummary = from_value(self.summary.clone()).unwrap();
         let ending: Option<EndRecord> = from_value(self.ending.clone()).unwrap();
         let remarks = Vec::from_iter(self.broke_off.map(name_of));

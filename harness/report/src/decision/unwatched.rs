@@ -52,7 +52,7 @@ fn was_progress_check_mostly_suspended(evidence: &Evidence<'_>) -> bool {
         return false;
     };
     let mut time_suspended = Duration::from(seen.progress_unwatched);
-    if evidence.plan.keys().require_progress.is_some() {
+    if evidence.plan.keys.require_progress.is_some() {
         time_suspended += Duration::from(seen.under_failed_heal);
     }
 
@@ -78,7 +78,7 @@ fn is_mostly_excused(finding: &Finding, evidence: &Evidence<'_>) -> bool {
     let first_fault = faults.iter().map(|fault| fault.from).min().unwrap_or(end);
 
     let mut excused = Duration::ZERO;
-    for time in excused_times(kind, &evidence.plan.keys().findings.excuses, &faults) {
+    for time in excused_times(kind, &evidence.plan.keys.findings.excuses, &faults) {
         excused += time.end.min(end).since(time.start);
     }
     leaves_too_little(excused, end.since(first_fault))

@@ -19,7 +19,7 @@ use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
     ClientPlace, DeclaredExit, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan,
-    Recovery, RunSpec, RunSummary, Shortcoming, StatusSample, Stretch, ThreadHold,
+    Recovery, RunSummary, Shortcoming, StatusSample, Stretch, ThreadHold,
 };
 
 use crate::blame::power;
@@ -45,8 +45,6 @@ const SCHEDULE_MAX: usize = 60;
 pub struct RunFacts<'a> {
     /// The plan of the run.
     pub plan: &'a Plan,
-    /// The run's plan in typed form.
-    pub(crate) spec: RunSpec,
     /// The summary of the run.
     pub summary: &'a RunSummary,
     /// The run's findings about its nodes. The first violation among them leads the report.
@@ -135,7 +133,7 @@ impl Report<'_> {
 
     /// Whether operations were recorded, which a workload program need not do.
     pub(crate) fn has_history(&self) -> bool {
-        self.run.as_ref().is_none_or(|run| run.spec.has_history())
+        self.run.as_ref().is_none_or(|run| run.plan.has_history())
     }
 
     /// The reasons why a run tested too little, in sentences. Causes, such as a node that exited,
@@ -229,7 +227,7 @@ impl Report<'_> {
         if !refused.is_empty() {
             remarks.push(LabelledRow::new("syscalls", refusal_in_words(&refused)));
         }
-        if let Some(repetition) = Repetition::of(&run.spec) {
+        if let Some(repetition) = Repetition::of(&run.plan) {
             remarks.extend(repetition.remarks(self.outcome()));
         }
         remarks
@@ -245,18 +243,8 @@ impl Report<'_> {
 impl<'a> RunFacts<'a> {
     /// A run of which only the plan and the summary are known.
     pub fn new(plan: &'a Plan, summary: &'a RunSummary) -> Self {
-        RunFacts::with_spec(plan, RunSpec::of(plan), summary)
-    }
-
-    /// A run of which only the typed plan and the summary are known.
-    pub fn of(plan: &'a RunSpec, summary: &'a RunSummary) -> Self {
-        RunFacts::with_spec(plan, plan.clone(), summary)
-    }
-
-    fn with_spec(plan: &'a Plan, spec: RunSpec, summary: &'a RunSummary) -> Self {
         RunFacts {
             plan,
-            spec,
             summary,
             findings: Vec::new(),
             deaths: &[],
@@ -304,7 +292,7 @@ impl<'a> RunFacts<'a> {
         if let Some(decision) = self.decision {
             return Cow::Borrowed(decision);
         }
-        let mut evidence = Evidence::new(&self.spec, history, self.summary);
+        let mut evidence = Evidence::new(&self.plan, history, self.summary);
         evidence.findings = &self.findings;
         evidence.remarks = self.deaths;
         evidence.ending = self.ending;
@@ -321,7 +309,7 @@ impl<'a> RunFacts<'a> {
     /// a node, which the finding of its crash has told.
     fn gaps_to_tell(&self) -> Vec<Gap> {
         let mut gaps = self.gaps();
-        if self.spec.lab_kind().is_simulated() && self.found(FindingKind::Crash).is_some() {
+        if self.plan.lab_kind().is_simulated() && self.found(FindingKind::Crash).is_some() {
             gaps.retain(|gap| !matches!(gap.reason, Reason::Remark(_)));
         }
         // A node that cannot start gives the same reason at every try.
@@ -349,7 +337,7 @@ impl<'a> RunFacts<'a> {
         if plan.clients_at == Some(ClientPlace::Beside) {
             callers += " beside the nodes";
         }
-        if self.spec.workload_program().is_some() {
+        if self.plan.workload_program().is_some() {
             callers = "a workload program".to_owned();
         }
         phrase::printable(&format!(
@@ -364,7 +352,7 @@ impl<'a> RunFacts<'a> {
 
     /// The seed, with the interleaving where there is one.
     fn seed(&self) -> String {
-        match Repetition::of(&self.spec) {
+        match Repetition::of(&self.plan) {
             Some(repetition) => format!(
                 "{}, interleaving {}",
                 self.plan.seed, repetition.interleaving
@@ -392,18 +380,14 @@ impl<'a> RunFacts<'a> {
 
     /// The user's name for the system: the scenario's name, or else the target.
     fn system(&self) -> String {
-        self.spec
-            .keys()
-            .name
-            .clone()
-            .unwrap_or_else(|| self.target())
+        self.plan.keys.name.clone().unwrap_or_else(|| self.target())
     }
 
     /// Labelled rows that identify what ran: the program, its variables and its secrets' names.
     pub(crate) fn variant(&self) -> Vec<(&'static str, String)> {
         let program = self
-            .spec
-            .keys()
+            .plan
+            .keys
             .server
             .ran
             .as_ref()
@@ -411,14 +395,14 @@ impl<'a> RunFacts<'a> {
                 Some(version) => format!("{} ({version})", server.path),
                 None => server.path.clone(),
             });
-        let variables = self.spec.variables().into_iter();
+        let variables = self.plan.variables().into_iter();
         let variables = Vec::from_iter(variables.map(|(name, value)| format!("{name}={value}")));
         let rows = [
             ("program", program.unwrap_or_default()),
             ("variables", variables.join(", ")),
             (
                 "secrets",
-                Vec::from_iter(self.spec.secret_names()).join(", "),
+                Vec::from_iter(self.plan.secret_names()).join(", "),
             ),
         ];
         let known = rows.into_iter().filter(|(_, text)| !text.is_empty());
@@ -465,7 +449,7 @@ impl<'a> RunFacts<'a> {
     /// Says in one line how the run ended: whether it recovered, and how many keys were read.
     pub(crate) fn end_in_words(&self) -> String {
         let summary = self.summary;
-        let has_program = self.spec.workload_program().is_some();
+        let has_program = self.plan.workload_program().is_some();
         let recovery = self.recovery_in_words();
 
         let last_steps = self.last_steps_in_words();
@@ -511,7 +495,7 @@ impl<'a> RunFacts<'a> {
     /// Says what the end has shown. The update that a node gets may complete at another, so a
     /// node is only known to have answered.
     fn describe_recovered_nodes(&self, when: &str) -> String {
-        let has_program = self.spec.workload_program().is_some();
+        let has_program = self.plan.workload_program().is_some();
         let served = if has_program {
             ""
         } else {
@@ -640,7 +624,7 @@ impl<'a> RunFacts<'a> {
 
     /// A caveat if the run's faults or disk rules demand more than most systems promise.
     pub(crate) fn beyond(&self) -> Option<String> {
-        let rules = &self.spec.keys().disk;
+        let rules = &self.plan.keys.disk;
         let disk = (!rules.is_empty()).then(|| power::stricter_disk(rules, self.rule_effects));
         let parts = Vec::from_iter(self.faults_beyond().into_iter().chain(disk));
         (!parts.is_empty()).then(|| parts.join("; "))
@@ -651,13 +635,8 @@ impl<'a> RunFacts<'a> {
     fn faults_beyond(&self) -> Option<String> {
         let planned = self.plan.injections.iter().map(|injection| injection.kind);
         let mut beyond = BTreeSet::from_iter(planned.filter(|kind| !kind.is_in_crash_model()));
-        for claimed in self
-            .plan
-            .description()
-            .into_iter()
-            .flat_map(|system| system.survives)
-        {
-            beyond.remove(&claimed.into());
+        for claimed in self.plan.system.iter().flat_map(|system| &system.survives) {
+            beyond.remove(&(*claimed).into());
         }
         let words: Vec<&str> = beyond.into_iter().map(FaultKind::name).collect();
         let verb = if words.len() == 1 { "is" } else { "are" };
@@ -680,7 +659,7 @@ impl<'a> RunFacts<'a> {
         rows.extend(self.load_and_timing_rows());
 
         let mut settings = Vec::new();
-        for (name, value) in self.spec.listed_settings() {
+        for (name, value) in self.plan.listed_settings() {
             settings.push(format!("{name}={value}"));
         }
         if !settings.is_empty() {
@@ -702,7 +681,7 @@ impl<'a> RunFacts<'a> {
         let time_under_faults = ("Time under faults", span::format(plan.time));
 
         // A workload program makes its own calls, so the clients' settings do not apply to it.
-        if self.spec.workload_program().is_some() {
+        if self.plan.workload_program().is_some() {
             return vec![warm_up, time_under_faults];
         }
         vec![
@@ -726,7 +705,7 @@ impl<'a> RunFacts<'a> {
         if more > 0 {
             words.push(format!("and {}", phrase::counted(more, "more fault")));
         }
-        let triggers = &self.spec.keys().triggers;
+        let triggers = &self.plan.keys.triggers;
         let trigger =
             |trigger: &Trigger| phrase::printable(&format!("faults triggered by {}", trigger.on));
         words.extend(triggers.iter().map(trigger).collect::<BTreeSet<String>>());

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::plan::virtual_lab::{Difference, Fingerprint};
 
 use crate::decision::outcome::RunOutcome;
@@ -35,11 +35,11 @@ pub(crate) struct Repetition {
 
 impl Repetition {
     /// What the plan records about a run in the virtual lab; `None` in other labs.
-    pub(crate) fn of(spec: &RunSpec) -> Option<Self> {
+    pub(crate) fn of(spec: &Plan) -> Option<Self> {
         if !spec.lab_kind().row().has_interleavings {
             return None;
         }
-        let virtual_lab = spec.virtual_lab();
+        let virtual_lab = &spec.virtual_lab;
         let fingerprint: Fingerprint = virtual_lab.ran.clone().unwrap_or_default();
         Some(Repetition {
             interleaving: virtual_lab.interleaving,
@@ -54,7 +54,7 @@ impl Repetition {
                 UNEXPLORED_WITH_BREAKPOINTS
             },
             repeated: fingerprint.repeated,
-            has_drawn_breakpoints: !virtual_lab.breakpoints().is_empty() && !spec.keys().shrunk,
+            has_drawn_breakpoints: !virtual_lab.breakpoints().is_empty() && !spec.keys.shrunk,
         })
     }
 

@@ -114,10 +114,10 @@ impl Coverage {
             let is_short = outage.length_ns < NOTABLE_OUTAGE;
             rows.push(LabelledRow::new("outage", outage.in_words()).routine_if(is_short));
         }
-        if let Some(words) = advice::left_out(&run.spec.keys().left_out) {
+        if let Some(words) = advice::left_out(&run.plan.keys.left_out) {
             rows.push(LabelledRow::new("left out", words));
         }
-        if let Some(words) = advice::uncalled(&run.spec.uncalled_operations()) {
+        if let Some(words) = advice::uncalled(&run.plan.uncalled_operations()) {
             rows.push(LabelledRow::new("not tested", words));
         }
         rows
@@ -221,7 +221,7 @@ fn untested_rows(report: &Report<'_>, run: &RunFacts<'_>) -> Vec<LabelledRow> {
         rows.push(LabelledRow::new("not tried", untried));
     }
     // A simulated protocol is told to show more by its code, and a real system by its scenario.
-    let unchecked = if run.spec.lab_kind().is_simulated() {
+    let unchecked = if run.plan.lab_kind().is_simulated() {
         let ending = run.ending;
         ending.and_then(|ending| advice::not_checked(&ending.observations.unchecked))
     } else {

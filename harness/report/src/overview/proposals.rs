@@ -13,16 +13,16 @@ const QUOTED_MAX: usize = 48;
 /// Asks whether a read of the counterexample has returned an error message. The workloads of maps
 /// and registers write only digits and commas, so a text with a letter is none of their values.
 pub(super) fn error_as_value(found: &Counterexample, run: &RunFacts<'_>) -> Option<String> {
-    let system = run.plan.description()?;
+    let system = run.plan.system.as_ref()?;
     if !matches!(
-        run.spec.model(),
+        run.plan.model(),
         Model::Kv | Model::Register | Model::CasRegister
     ) {
         return None;
     }
 
     // The history shows a damaged large value as its number, followed by words.
-    let is_padded = run.spec.keys().value_size.is_some_and(|bytes| bytes > 0);
+    let is_padded = run.plan.keys.value_size.is_some_and(|bytes| bytes > 0);
     let mut operations = found.operations.operations().iter();
     let text = operations.find_map(|operation| {
         let Outcome::Completed(answer) = &operation.outcome else {

@@ -3,7 +3,7 @@
 use testimony_consensus::audit::{AuditEvent, Member, Rule};
 use testimony_consensus::replica::{Audit, Breach, Output, Replica, Setup};
 use testimony_core::{Level, Property};
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::proof::Unchecked;
 
 pub(super) struct Auditor<R: Replica> {
@@ -16,14 +16,14 @@ pub(super) struct Auditor<R: Replica> {
 }
 
 impl<R: Replica> Auditor<R> {
-    pub(super) fn new(plan: &RunSpec) -> Self {
+    pub(super) fn new(plan: &Plan) -> Self {
         let reads_may_lag = match plan.property() {
             Property::Promise(_) => true,
             Property::Isolation(Some(level)) => level != Level::StrictSerializable,
             _ => false,
         };
 
-        let is_on = plan.keys().sim.audit;
+        let is_on = plan.keys.sim.audit;
         Auditor {
             audit: is_on.then(R::Audit::default),
             reads_may_lag,

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use testimony_consensus::NodeId;
-use testimony_engine::{NodeName, RunSpec};
+use testimony_engine::{NodeName, Plan};
 
 pub(super) struct Names {
     of_places: Vec<NodeName>,
@@ -16,7 +16,7 @@ pub(super) struct Names {
 }
 
 impl Names {
-    pub(super) fn new(plan: &RunSpec) -> Self {
+    pub(super) fn new(plan: &Plan) -> Self {
         let mut names = Names {
             of_places: plan.node_names(),
             of_ids: BTreeMap::new(),

@@ -12,7 +12,7 @@ use testimony_consensus::replica::{
 };
 use testimony_consensus::{Digest, NodeId};
 use testimony_engine::proof::Unchecked;
-use testimony_engine::{Nanos, RunSpec};
+use testimony_engine::{Nanos, Plan};
 
 use super::ambient;
 use super::auditor::Auditor;
@@ -69,7 +69,7 @@ struct ShownState<'a, M> {
 
 impl<R: Replica> TypedCores<R> {
     /// The nodes of a plan with empty disks. None of them runs.
-    pub(crate) fn new(plan: &RunSpec, vocabulary: Vocabulary<R::Machine>) -> Self {
+    pub(crate) fn new(plan: &Plan, vocabulary: Vocabulary<R::Machine>) -> Self {
         let ids = (1..=u64::from(plan.nodes)).map(NodeId);
         TypedCores {
             inside: RefCell::new(Inside {

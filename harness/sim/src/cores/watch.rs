@@ -4,7 +4,7 @@
 use std::fmt;
 use std::panic::RefUnwindSafe;
 
-use testimony_engine::{Nanos, RunSpec};
+use testimony_engine::{Nanos, Plan};
 
 use crate::finding::{SimError, SimRun};
 
@@ -19,7 +19,7 @@ pub trait RunWatcher: fmt::Debug + RefUnwindSafe + Sync {
     /// Those of `run`.
     fn watch(
         &self,
-        plan: &RunSpec,
+        plan: &Plan,
         run: &(dyn Fn(Observer) -> Result<SimRun, SimError> + Sync),
     ) -> Result<SimRun, SimError>;
 }

@@ -119,7 +119,7 @@ mod tests {
         Disk, Input, NoAudit, Output, Replica, Setup, StartError, View,
     };
     use testimony_core::Model;
-    use testimony_engine::{Draft, Plan, TargetInfo};
+    use testimony_engine::{Plan, Scenario, TargetInfo};
 
     use super::{CATCHING_UP_MESSAGES_MAX, MESSAGES_MAX};
     use crate::finding::SimOptions;
@@ -200,7 +200,7 @@ mod tests {
             ..TargetInfo::default()
         };
         let draft =
-            Draft::from_toml("lab = 'sim'\nseed = 0\ntime = '1s'\ninjections = []").unwrap();
+            Scenario::from_toml("lab = 'sim'\nseed = 0\ntime = '1s'\ninjections = []").unwrap();
         let plan = Plan::resolve(draft, &target).unwrap();
         let run = crate::simulate_replica::<R>(&plan, SimOptions::default()).unwrap();
         run.deaths.iter().any(|why| why.contains("a storm"))

@@ -2,9 +2,9 @@
 
 use testimony_core::Model;
 use testimony_engine::NodeSource::{Containers, Running, Started};
-use testimony_engine::scenario::{Description, External, OwnSystem};
+use testimony_engine::scenario::{Description, External};
 use testimony_engine::{
-    Draft, FaultKind, LabKind, RunProfile, TargetInfo, WorkloadDraft, WorkloadKind,
+    FaultKind, LabKind, RunProfile, Scenario, TargetInfo, WorkloadDraft, WorkloadKind,
 };
 
 /// The target's name in plans.
@@ -36,20 +36,15 @@ pub fn about() -> TargetInfo {
     }
 }
 
-/// Describes the target that a scenario defines.
-pub fn info(system: &OwnSystem, external: Option<&External>) -> TargetInfo {
-    info_in(&system.clone().into(), external, None)
-}
-
-/// Describes the target that a whole `[system]` defines, in the named lab.
+/// Describes the target that `[system]` defines, in the named lab.
 pub fn info_in(system: &Description, external: Option<&External>, lab: Option<&str>) -> TargetInfo {
     let connected = system.is_connected_in(lab.unwrap_or_default());
-    offer(system, external, connected, &Draft::default())
+    offer(system, external, connected, &Scenario::default())
 }
 
 /// Describes the target that `system` defines in the scenario's lab, where `clients_at` may give
 /// the nodes addresses of their own.
-pub fn info_of(system: &Description, scenario: &Draft) -> TargetInfo {
+pub fn info_of(system: &Description, scenario: &Scenario) -> TargetInfo {
     let about = about();
     let lab = about.lab_for(scenario).unwrap_or_default();
     let has_addresses = LabKind::of(lab).row().offers_addresses && scenario.clients_at.is_some();
@@ -61,7 +56,7 @@ fn offer(
     system: &Description,
     external: Option<&External>,
     connected: bool,
-    scenario: &Draft,
+    scenario: &Scenario,
 ) -> TargetInfo {
     TargetInfo {
         leaderless: !system.is_led(),
@@ -103,9 +98,9 @@ fn faults(
 }
 
 /// The default workload: the first that calls what the system offers.
-fn usual_workload(system: &Description, scenario: &Draft) -> WorkloadDraft {
+fn usual_workload(system: &Description, scenario: &Scenario) -> WorkloadDraft {
     let named = scenario.workload.as_ref().and_then(|draft| draft.name);
-    let (workload, mix) = system.offer(scenario.offered().as_ref()).usual(named);
+    let (workload, mix) = system.offer(scenario.keys.offered.as_ref()).usual(named);
     WorkloadDraft {
         name: Some(workload),
         mix: Some(mix),
@@ -130,8 +125,8 @@ mod tests {
             [system]
             start.command = ['./server', '{ip}', '{port}', '{peers}']
             client = { command = './client', leader = true }";
-        let draft = Draft::from_toml(scenario).unwrap();
-        let target = info_of(&draft.description().unwrap(), &draft);
+        let draft = Scenario::from_toml(scenario).unwrap();
+        let target = info_of(&draft.system.as_ref().unwrap(), &draft);
         let hunt = Hunt::new(draft, target, Choices::default()).unwrap();
 
         let workload_of = |seed| {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use testimony_core::{Answer, Call, Ending};
-use testimony_engine::{Cluster, ClusterNode, Nanos, ProcessId, RunSpec};
+use testimony_engine::{Cluster, ClusterNode, Nanos, Plan, ProcessId};
 
 use super::address::Address;
 use super::http::request::request;
@@ -30,7 +30,7 @@ pub(crate) fn ports(cluster: &Cluster) -> ExtraPorts {
 
 /// Previews a run without starting it: returns a label and a text for each command and each kind of
 /// request that the run would send. Every key gets the `prefix`.
-pub(crate) fn describe(layout: &Layout<'_>, plan: &RunSpec, prefix: &str) -> Vec<(String, String)> {
+pub(crate) fn describe(layout: &Layout<'_>, plan: &Plan, prefix: &str) -> Vec<(String, String)> {
     let Some(sample_node) = layout.serving().next() else {
         return Vec::new();
     };
@@ -85,7 +85,7 @@ fn status_requests_and_headers(layout: &Layout<'_>, url: &str) -> Vec<(String, S
 /// One labelled sample request for each operation of the workload.
 fn workload_requests(
     layout: &Layout<'_>,
-    plan: &RunSpec,
+    plan: &Plan,
     prefix: &str,
     address: &Address,
 ) -> Vec<(String, String)> {
@@ -121,7 +121,7 @@ fn describe_request(layout: &Layout<'_>, question: &Question<'_>, to: &Address, 
 }
 
 /// The workload's first call of each operation.
-fn sample_calls(plan: &RunSpec) -> BTreeMap<String, Call> {
+fn sample_calls(plan: &Plan) -> BTreeMap<String, Call> {
     let mut workload = plan.generator();
     let mut samples = BTreeMap::new();
     if plan.workload_program().is_some() {

@@ -8,13 +8,11 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use testimony_core::Value;
 use testimony_engine::finding::{Convergence, ReplicaState};
 use testimony_engine::scenario::own_test::FaultRequest;
-use testimony_engine::scenario::{
-    ClientProgram, Description, External, OPERATIONS, OwnSystem, Setup,
-};
+use testimony_engine::scenario::{ClientProgram, Description, External, OPERATIONS, Setup};
 use testimony_engine::target::host::Host;
 use testimony_engine::{
     AdminAction, AdminError, BoxFuture, Client, ClientOptions, ClientPlace, Cluster, ClusterNode,
-    NodeName, NodeSpec, NodeStatus, Plan, ProcessId, Program, Role, RunSpec, Target, TargetInfo,
+    NodeName, NodeSpec, NodeStatus, Plan, ProcessId, Program, Role, Target, TargetInfo,
     WorkloadKind,
 };
 use tokio::time::timeout;
@@ -33,7 +31,7 @@ use crate::client::http;
 pub struct OwnTarget {
     system: Arc<Description>,
     external: Option<External>,
-    plan: Option<RunSpec>,
+    plan: Option<Plan>,
     variables: Arc<Variables>,
     prefix: Arc<str>,
     http: reqwest::Client,
@@ -49,11 +47,6 @@ pub struct OwnTarget {
 }
 
 impl OwnTarget {
-    /// The target; its keys in the system begin with `prefix`.
-    pub fn new(system: OwnSystem, external: Option<External>, prefix: &str) -> Self {
-        OwnTarget::described(system.into(), external, prefix)
-    }
-
     /// The target that the plan's `[system]` describes, with keys that begin with `prefix`. A
     /// secret whose value the plan does not hold comes from the environment.
     ///
@@ -61,12 +54,12 @@ impl OwnTarget {
     /// If the plan has no `[system]`, a secret has no value, a node's file is outside of its
     /// folder, or headers or certificates cannot be used.
     pub fn of(plan: &Plan, prefix: &str) -> Result<Self, String> {
-        let plan = RunSpec::try_from(plan).map_err(|error| error.to_string())?;
         let system = plan
-            .description()
+            .system
+            .as_ref()
             .ok_or("the plan has no [system]")?
             .clone();
-        let mut target = OwnTarget::described(system, plan.external.clone(), prefix);
+        let mut target = OwnTarget::new(system, plan.external.clone(), prefix);
         let secrets = plan.secrets(&|name| std::env::var(name).ok());
         let secrets = secrets.map_err(|error| error.to_string())?;
         for (name, request) in target.system.http.iter() {
@@ -78,7 +71,7 @@ impl OwnTarget {
             layout::check_files(start, &target.variables)?;
         }
         target.http = target.connect()?;
-        target.plan = Some(plan);
+        target.plan = Some(plan.clone());
         Ok(target)
     }
 
@@ -99,11 +92,11 @@ impl OwnTarget {
     /// ports, so the target is not fit for a run afterwards.
     pub fn preview(&self, cluster: &Cluster) -> Vec<(String, String)> {
         self.ports.get_or_init(|| preview::ports(cluster));
-        let of = |plan: &RunSpec| preview::describe(&self.layout(cluster), plan, &self.prefix);
+        let of = |plan: &Plan| preview::describe(&self.layout(cluster), plan, &self.prefix);
         self.plan.as_ref().map(of).unwrap_or_default()
     }
 
-    fn described(system: Description, external: Option<External>, prefix: &str) -> Self {
+    pub(super) fn new(system: Description, external: Option<External>, prefix: &str) -> Self {
         OwnTarget {
             system: Arc::new(system),
             external,
@@ -135,7 +128,7 @@ impl OwnTarget {
         let compose = self
             .plan
             .as_ref()
-            .and_then(|plan| plan.keys().compose.as_ref());
+            .and_then(|plan| plan.keys.compose.as_ref());
         Layout {
             services: compose.map_or(&[], |compose| &compose.nodes),
             variables: &self.variables,
@@ -209,7 +202,7 @@ impl OwnTarget {
 
     /// Starts the user's client program, once in the harness's network and, if the plan asks for
     /// that, once beside each node. Fails if the program lacks an operation that the run needs.
-    async fn start_clients(&self, client: &ClientProgram, plan: &RunSpec) -> Result<(), String> {
+    async fn start_clients(&self, client: &ClientProgram, plan: &Plan) -> Result<(), String> {
         let mut sessions = vec![self.start_client(client, plan, None).await?];
         if plan.clients_at == Some(ClientPlace::Beside) {
             for node in plan.node_names() {
@@ -226,7 +219,7 @@ impl OwnTarget {
     async fn start_client(
         &self,
         client: &ClientProgram,
-        plan: &RunSpec,
+        plan: &Plan,
         beside_node: Option<&NodeName>,
     ) -> Result<Arc<Session>, String> {
         let host = self.host()?;
@@ -242,7 +235,7 @@ impl OwnTarget {
         &self,
         session: &Session,
         client: &ClientProgram,
-        plan: &RunSpec,
+        plan: &Plan,
     ) -> Result<(), String> {
         if client.leader && !session.offers("status") {
             return Err("`leader = true` needs a client program that offers `status`".to_owned());
@@ -259,7 +252,7 @@ impl OwnTarget {
             ));
         }
 
-        let was_silent = plan.keys().offered.as_ref().is_some_and(BTreeSet::is_empty);
+        let was_silent = plan.keys.offered.as_ref().is_some_and(BTreeSet::is_empty);
         let called = plan.operations();
         let is_missed = |name: &&&str| session.offers(name) && !called.iter().any(|f| f == **name);
         if was_silent && let Some(name) = OPERATIONS.iter().find(is_missed) {
@@ -299,9 +292,8 @@ impl OwnTarget {
     /// only in a run without faults, and never in a repeatable lab, where more requests would
     /// change replays.
     fn propose_leader(&self, cluster: &Cluster) {
-        let is_trial = |plan: &RunSpec| {
-            plan.fault_kinds().next().is_none() && !plan.lab_kind().row().repeatable
-        };
+        let is_trial =
+            |plan: &Plan| plan.fault_kinds().next().is_none() && !plan.lab_kind().row().repeatable;
         let is_open = self.system.client.is_none() && self.system.leader.is_none();
         if !is_open || !self.plan.as_ref().is_some_and(is_trial) {
             return;
@@ -532,7 +524,7 @@ impl Target for OwnTarget {
             };
             replica::fields(
                 &status,
-                &self.plan.as_ref()?.keys().findings.agree,
+                &self.plan.as_ref()?.keys.findings.agree,
                 &self.variables.secrets,
             )
         })

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde_json::json;
 use testimony_core::{Answer, Call, Ending, Function, Model, Value};
-use testimony_engine::scenario::{Api, Description, Heard, Meaning, OwnSystem};
+use testimony_engine::scenario::{Description, Heard, Meaning, Requests};
 use testimony_engine::{
     Client, ClientOptions, Cluster, ClusterNode, NodeName, ProcessId, Target, WorkloadKind,
 };
@@ -20,21 +19,15 @@ use super::question::Question;
 use super::*;
 use crate::client::http;
 
-fn request(api: &Api, prefix: &str, call: &Call) -> Result<Request, String> {
-    let system = Description::from(OwnSystem {
-        start: None,
-        ready: None,
-        leader: None,
-        http: api.clone(),
-    });
+fn request(api: &Requests, prefix: &str, call: &Call) -> Result<Request, String> {
     request::request(
-        &system.http,
+        api,
         &Question::from_call(call, ProcessId(0), prefix),
         &[].into(),
     )
 }
 
-fn api() -> Api {
+fn api() -> Requests {
     let text = r#"
         [read]
         path = "/kv/{key}"
@@ -66,12 +59,12 @@ fn api() -> Api {
     toml_of(text)
 }
 
-fn toml_of(text: &str) -> Api {
+fn toml_of(text: &str) -> Requests {
     let scenario = format!(
         "[system.http]\n{}",
         text.replace("        [", "[system.http.")
     );
-    let draft = testimony_engine::Draft::from_toml(&scenario).unwrap();
+    let draft = testimony_engine::Scenario::from_toml(&scenario).unwrap();
     draft.system.unwrap().http
 }
 
@@ -112,7 +105,7 @@ fn a_cas_that_expects_nothing_is_not_sent_as_one_that_expects_null() {
 fn answered(f: &str, meaning: Meaning, body: &str) -> Result<Answer, String> {
     let api = api();
     let call = call(f, None);
-    let operation = api.operation(&call.f).unwrap();
+    let operation = api.get(f).unwrap();
     answer::answer(
         &call,
         WorkloadKind::Kv,
@@ -148,7 +141,7 @@ fn an_answer_is_understood_or_it_is_unknown() {
 /// absent key.
 fn told(place: &str, body: &str) -> Result<Value, String> {
     let read = format!("        [read]\npath = \"/{{key}}\"\nvalue = \"{place}\"\nok = 200");
-    let operation = toml_of(&read).read.unwrap();
+    let operation = toml_of(&read).get("read").cloned().unwrap();
     let call = call("read", None);
     let heard = Heard::new(200, body.to_owned());
     let answer = answer::answer(&call, WorkloadKind::Kv, &operation, Meaning::Ok, &heard);
@@ -237,14 +230,13 @@ async fn ending(urls: &[&str], call: &Call) -> (Ending, u32) {
 }
 
 fn client(urls: &[&str], timeout: Duration) -> OwnClient {
-    let system = serde_json::from_value(json!({ "http": {} })).unwrap();
-    let mut system: OwnSystem = system;
+    let mut system = Description::default();
     system.http = api();
     let names = (1..).map(NodeName::numbered);
     OwnClient {
         names_asked_node: true,
         has_misread: false,
-        system: Arc::new(system.into()),
+        system: Arc::new(system),
         variables: Arc::default(),
         process: ProcessId(0),
         workload: WorkloadKind::Kv,
@@ -317,7 +309,7 @@ async fn an_update_that_is_listed_as_failed_has_failed_and_a_silent_read_too() {
 #[tokio::test]
 async fn a_node_that_answers_and_does_not_serve_is_not_called_silent() {
     let scenario = "[system.ready]\npath = \"/healt\"\n[system.http]";
-    let draft = testimony_engine::Draft::from_toml(scenario).unwrap();
+    let draft = testimony_engine::Scenario::from_toml(scenario).unwrap();
     let system = draft.system.unwrap();
     let url = node(vec![http(404, "", "")]).await;
     let address = address::Address {
@@ -326,7 +318,7 @@ async fn a_node_that_answers_and_does_not_serve_is_not_called_silent() {
         port: 0,
         url,
     };
-    let said = status::fetch(&http::client(CONNECT_TIMEOUT), &system.into(), &address).await;
+    let said = status::fetch(&http::client(CONNECT_TIMEOUT), &system, &address).await;
     let said = said.unwrap();
     assert!(!said.alive);
     let trouble = said.trouble.as_deref();
@@ -340,9 +332,9 @@ fn a_node_is_started_with_its_addresses_and_the_labs_way_to_the_others() {
         command = ["{data}/run", "{node}", "{ip}:{port}", "{peer-port}", "{peers}", "{members}"]
         [system.http]
     "#;
-    let draft = testimony_engine::Draft::from_toml(start).unwrap();
+    let draft = testimony_engine::Scenario::from_toml(start).unwrap();
     let system = draft.system.unwrap();
-    assert!(system.is_connected());
+    assert!(system.is_connected_in("process"));
     let node = |number: u16, other: &str| ClusterNode {
         name: NodeName::numbered(u32::from(number)),
         ip: [127, 0, 0, 1].into(),

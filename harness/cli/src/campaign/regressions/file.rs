@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::Context;
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::Plan;
 use xxhash_rust::xxh64::xxh64;
 
 use super::FOLDER;
@@ -30,14 +30,14 @@ pub(crate) const KIND: Kind = Kind {
 };
 
 pub(crate) struct Regression {
-    pub(crate) plan: RunSpec,
+    pub(crate) plan: Plan,
     pub(crate) runs: u64,
     pub(crate) needs: RunsWith,
-    pub(crate) unshrunk: Option<RunSpec>,
+    pub(crate) unshrunk: Option<Plan>,
 }
 
 /// The file of a plan's regression. The same plan has the same name.
-pub(crate) fn path_of(plan: &RunSpec) -> PathBuf {
+pub(crate) fn path_of(plan: &Plan) -> PathBuf {
     let hash = xxh64(portable_text(plan).as_bytes(), 0) >> u32::BITS;
     let name = plan
         .system_name()
@@ -45,11 +45,11 @@ pub(crate) fn path_of(plan: &RunSpec) -> PathBuf {
     Path::new(FOLDER).join(format!("{name}-{hash:08x}.toml"))
 }
 
-fn portable_text(plan: &RunSpec) -> String {
+fn portable_text(plan: &Plan) -> String {
     #[cfg(feature = "cli")]
     let plan = &crate::running::virtual_lab::portable(plan);
     let mut plan = plan.clone();
-    plan.change_keys(|keys| keys.server.ran = None);
+    plan.keys.server.ran = None;
     plan.to_toml()
 }
 
@@ -83,7 +83,7 @@ impl Regression {
 
     fn parse(text: &str) -> anyhow::Result<Self> {
         let parse = |text: &str| {
-            let plan = Plan::from_toml(text).and_then(RunSpec::try_from);
+            let plan = Plan::from_toml(text);
             plan.map_err(|error| placed(error, "the plan", text))
         };
         let plan = parse(text)?;

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::finding::FindingKind;
 use testimony_report::RunOutcome;
 
@@ -19,20 +19,17 @@ const FINAL_READS: Duration = Duration::from_secs(2);
 /// Makes a run that is to tell whether `finding` shows. If the brief ending gives neither a pass
 /// nor that finding, it may be to blame, so the run is made again as planned.
 pub(super) fn perform(
-    plan: RunSpec,
+    plan: Plan,
     finding: &str,
-    perform: &dyn Fn(RunSpec) -> Result<RunResult, Failure>,
+    perform: &dyn Fn(Plan) -> Result<RunResult, Failure>,
 ) -> Result<RunResult, Failure> {
     let is_crash = FindingKind::of_cause(finding) == Some(FindingKind::Crash);
     if !is_crash || plan.lab_kind().is_simulated() {
         return perform(plan);
     }
-    let mut brief = plan.clone().into_plan();
+    let mut brief = plan.clone();
     brief.final_reads = brief.final_reads.min(FINAL_READS);
-    let mut brief = RunSpec::try_from(brief)?;
-    brief.change_keys(|keys| {
-        keys.findings.patience = keys.findings.patience.or(Some(plan.recovery));
-    });
+    brief.keys.findings.patience = brief.keys.findings.patience.or(Some(plan.recovery));
     let run = perform(brief)?;
     let is_hit = run.signature.as_deref() == Some(finding);
     if is_hit || run.outcome == RunOutcome::Pass || run.is_interrupted {

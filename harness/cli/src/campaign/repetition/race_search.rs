@@ -11,7 +11,7 @@
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::anyhow;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::plan::virtual_lab::CodeAddress;
 use testimony_report::RunOutcome;
 
@@ -26,7 +26,7 @@ const FIRST_SAMPLE_SERVES: u64 = 16;
 /// How many of the instructions near the old address each of those first runs gets.
 const NEARBY: [usize; 6] = [4, 8, 16, 4, 8, 16];
 
-type PlanRunner<'a> = &'a dyn Fn(RunSpec) -> Result<RunResult, Failure>;
+type PlanRunner<'a> = &'a dyn Fn(Plan) -> Result<RunResult, Failure>;
 
 pub(super) struct RaceSearch {
     looks_nearby: bool,
@@ -55,18 +55,18 @@ impl RaceSearch {
     /// Choosing them can take extra runs. If one of those fails, it is returned instead.
     pub(super) fn run_with_fresh_breakpoints(
         &self,
-        plan: RunSpec,
+        plan: Plan,
         run_number: u64,
         execute: PlanRunner<'_>,
     ) -> Result<RunResult, Failure> {
-        let sandbox_settings = plan.virtual_lab();
+        let sandbox_settings = &plan.virtual_lab;
         let old_breakpoints = sandbox_settings.breakpoints().to_vec();
         if old_breakpoints.is_empty() {
             return execute(plan);
         }
 
         // A short, scripted plan would reach few breakpoints, so make it longer and random.
-        let search_plan = races::searching(plan)?;
+        let search_plan = races::searching(plan);
 
         // Now and then, sample which instructions the program executes, to find candidates for
         // breakpoints. Hold the lock meanwhile, because parallel runs need those candidates too.
@@ -98,7 +98,7 @@ impl RaceSearch {
     fn try_near(
         &self,
         old_breakpoints: &[CodeAddress],
-        plan: &RunSpec,
+        plan: &Plan,
         state: &SearchState,
         run_plan: PlanRunner<'_>,
     ) -> Result<Option<RunResult>, Failure> {
@@ -116,7 +116,7 @@ impl SearchState {
     /// that run if it did not pass or gave no sample.
     fn sample_instructions(
         &mut self,
-        plan: &RunSpec,
+        plan: &Plan,
         run_plan: PlanRunner<'_>,
     ) -> Result<Option<RunResult>, Failure> {
         console::progress("preparing the search for races");
@@ -144,7 +144,7 @@ impl SearchState {
 /// Holds threads near the one breakpoint of a shrunk plan. Returns the first run that has a
 /// violation or was interrupted.
 fn look_nearby(
-    plan: &RunSpec,
+    plan: &Plan,
     old: &CodeAddress,
     candidates: &Candidates,
     perform: PlanRunner<'_>,

@@ -106,8 +106,8 @@ impl Results {
         let plan = run.plan.as_ref()?;
         Some(RunKind {
             length: drawn.length,
-            has_breakpoints: !plan.virtual_lab().breakpoints().is_empty(),
-            has_large_values: plan.keys().value_size > Some(0),
+            has_breakpoints: !plan.virtual_lab.breakpoints().is_empty(),
+            has_large_values: plan.keys.value_size > Some(0),
             is_in_real_time: plan.lab != self.subject.lab,
         })
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_sim::Simulator;
 
 /// The variable that has a Rust test run one seed.
@@ -17,7 +17,7 @@ pub(crate) enum Caller {
 }
 
 impl Caller {
-    pub(crate) fn of(plan: &RunSpec) -> Self {
+    pub(crate) fn of(plan: &Plan) -> Self {
         if plan.target == Simulator::OWN_TARGET {
             Caller::RustTest
         } else {

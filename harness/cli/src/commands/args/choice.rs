@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, LabKind, WorkloadDraft, WorkloadKind};
+use testimony_engine::{LabKind, Scenario, WorkloadDraft, WorkloadKind};
 
 use super::options::FormatArgs;
 use super::running::{PropertyArgs, RunArguments, SharedArguments, SimulateArguments};
@@ -54,8 +54,8 @@ impl SharedArguments {
     }
 
     /// A draft of a plan from the command-line options alone, without the scenario file.
-    pub(crate) fn draft(&self) -> Result<Draft, Failure> {
-        Ok(Draft {
+    pub(crate) fn draft(&self) -> Result<Scenario, Failure> {
+        Ok(Scenario {
             seed: self.seed,
             lab: self.lab.clone(),
             nodes: self.nodes,
@@ -80,14 +80,14 @@ impl RunArguments {
     /// Whether no option changes the scenario, so that its file alone describes the same system.
     pub(crate) fn has_only_scenario(&self) -> bool {
         let scenario = self.choice().scenario();
-        self.draft().is_ok_and(|draft| draft == Draft::default())
+        self.draft().is_ok_and(|draft| draft == Scenario::default())
             && self.overrides.variables.is_empty()
             && self.overrides.server.is_none()
             && !scenario.as_deref().is_some_and(scenario_file::is_plan)
     }
 
     /// A draft of a plan from the command-line options. `--interleavings` selects the virtual lab.
-    pub(crate) fn draft(&self) -> Result<Draft, Failure> {
+    pub(crate) fn draft(&self) -> Result<Scenario, Failure> {
         let mut draft = self.shared.draft()?;
         if self.interleavings.is_some() {
             let lab = draft.lab.get_or_insert(LabKind::Virtual.to_string());
@@ -121,19 +121,21 @@ impl Choice<'_> {
     }
 
     /// Converts these options to a draft of a plan.
-    pub(crate) fn draft(&self) -> Result<Draft, Failure> {
-        let mut draft = Draft {
+    pub(crate) fn draft(&self) -> Result<Scenario, Failure> {
+        let mut draft = Scenario {
             target: self.target.cloned(),
             bug: self.bug.cloned(),
             time: self.time,
-            settings: self.property.settings(),
+            promise: self.property.promise.clone(),
+            isolation: self.property.isolation.clone(),
+            level: self.property.level.clone(),
             workload: self.workload.map(workload).transpose()?,
             program: (!self.program.is_empty()).then(|| self.program.to_vec()),
-            ..Draft::default()
+            ..Scenario::default()
         };
         if let Some(words) = self.nemesis {
             let (scenario, _) =
-                scenario_file::as_written(self.scenario().as_deref(), Draft::default())?;
+                scenario_file::as_written(self.scenario().as_deref(), Scenario::default())?;
             draft
                 .choose_faults(&words.join(","), &scenario)
                 .map_err(Failure::usage)?;

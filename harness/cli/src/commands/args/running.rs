@@ -1,13 +1,10 @@
 //! The arguments of the commands that run clusters.
 
-use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
-use testimony_engine::plan::isolation::{ISOLATION, LEVEL};
-use testimony_engine::plan::promise::PROMISE;
 use testimony_engine::{ClientPlace, FaultKind};
 
 use super::heading;
@@ -232,21 +229,6 @@ pub(crate) struct PropertyArgs {
     /// [default: the scenario's, or linearizable]
     #[arg(long, help_heading = heading::PROPERTY)]
     pub(crate) promise: Option<String>,
-}
-
-impl PropertyArgs {
-    /// The options as a plan's settings.
-    pub(crate) fn settings(&self) -> BTreeMap<String, String> {
-        let options = [
-            (ISOLATION, &self.isolation),
-            (LEVEL, &self.level),
-            (PROMISE, &self.promise),
-        ];
-        options
-            .into_iter()
-            .filter_map(|(name, value)| Some((name.to_owned(), value.clone()?)))
-            .collect()
-    }
 }
 
 #[derive(Debug, Args)]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use anyhow::anyhow;
 use serde::Serialize;
 use testimony_engine::scenario::ClientProgram;
-use testimony_engine::{Draft, NemesisDraft, RunSpec};
+use testimony_engine::{NemesisDraft, Plan, Scenario};
 use testimony_lab::LabError;
 use testimony_report::RunOutcome;
 use testimony_systems::scenario::{self, Finding};
@@ -66,13 +66,13 @@ pub(crate) fn run(arguments: &ClientArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// Loads the scenario, or else the built-in one. A non-empty `program` replaces its client.
-fn load_with_client(scenario: Option<&Path>, program: &[String]) -> Result<Draft, Failure> {
+fn load_with_client(scenario: Option<&Path>, program: &[String]) -> Result<Scenario, Failure> {
     let mut draft = match scenario {
-        Some(path) => scenario_file::over(Some(path), Draft::default())?,
+        Some(path) => scenario_file::over(Some(path), Scenario::default())?,
         None => practice()?,
     };
 
-    let mut system = draft.description().unwrap_or_default();
+    let system = draft.system.get_or_insert_default();
     if !program.is_empty() {
         match &mut system.client {
             Some(client) => client.command = program.to_vec(),
@@ -85,7 +85,6 @@ fn load_with_client(scenario: Option<&Path>, program: &[String]) -> Result<Draft
              after `--`"
         )));
     }
-    draft.describe(system);
     Ok(draft)
 }
 
@@ -104,18 +103,18 @@ fn announce_check(scenario: Option<&Path>) {
 }
 
 /// Plans a run with a fixed seed and no faults.
-fn plan_without_faults(draft: Draft, scenario: Option<&Path>) -> Result<RunSpec, Failure> {
-    let draft = draft.overlay(Draft {
+fn plan_without_faults(draft: Scenario, scenario: Option<&Path>) -> Result<Plan, Failure> {
+    let draft = draft.overlay(Scenario {
         seed: Some(0),
         nemesis: Some(NemesisDraft::only([])),
-        ..Draft::default()
+        ..Scenario::default()
     });
     let info = info(&draft)?;
     resolved(draft, &info, scenario)
 }
 
 /// Deletes the database's files, which are large, and say nothing about its client.
-fn remove_node_data(plan: &RunSpec, folder: &RunFolder) {
+fn remove_node_data(plan: &Plan, folder: &RunFolder) {
     for node in plan.node_names() {
         let _ = std::fs::remove_dir_all(folder.file(&format!("nodes/{node}/data")));
     }
@@ -123,10 +122,10 @@ fn remove_node_data(plan: &RunSpec, folder: &RunFolder) {
 
 /// Starts the built-in store on which a client is checked without a scenario, and returns a draft
 /// that points to it.
-fn practice() -> Result<Draft, Failure> {
+fn practice() -> Result<Scenario, Failure> {
     let address = scenario::practice_store()?;
     let text = format!("lab = 'external'\nexternal.nodes.n1 = 'tcp://{address}'");
-    Draft::from_toml(&text).map_err(Failure::usage)
+    Scenario::from_toml(&text).map_err(Failure::usage)
 }
 
 /// Rewords a failed set-up as an unfinished check, because the lab runs the check as part of the

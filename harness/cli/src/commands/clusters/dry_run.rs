@@ -8,7 +8,7 @@ use serde::Serialize;
 use testimony_engine::scenario::ServiceDescription;
 use testimony_engine::trigger::Strike;
 use testimony_engine::{
-    Cluster, ClusterNode, NodeName, NodeSource, Program, RunSpec, Target, quoted, span,
+    Cluster, ClusterNode, NodeName, NodeSource, Plan, Program, Target, quoted, span,
 };
 use testimony_lab::command_line;
 use testimony_lab::compose::ResolvedFile;
@@ -56,7 +56,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
 
 /// Prints a plan's run, without the values of its secrets.
 pub(super) fn describe(
-    mut plan: RunSpec,
+    mut plan: Plan,
     format: FormatArgs,
     next: Option<NextStep>,
 ) -> Result<RunOutcome, Failure> {
@@ -71,7 +71,7 @@ pub(super) fn describe(
 
 /// Formats the output of `--dry-run`: the commands, requests and faults that the plan would use,
 /// with secrets redacted.
-fn to_text(plan: &RunSpec) -> Result<String, Failure> {
+fn to_text(plan: &Plan) -> Result<String, Failure> {
     let secrets = secrets::look_up(plan)?;
     let variables = plan.variables_with(&secrets);
 
@@ -79,7 +79,7 @@ fn to_text(plan: &RunSpec) -> Result<String, Failure> {
     if let Some(program) = &plan.program {
         lines.push(("nodes".into(), as_typed(program)));
     }
-    if plan.keys().compose.is_some() {
+    if plan.keys.compose.is_some() {
         let notes = ResolvedFile::of(plan)?.notes();
         lines.push(("containers".into(), notes.join("\n")));
     }
@@ -95,12 +95,12 @@ fn to_text(plan: &RunSpec) -> Result<String, Failure> {
 }
 
 /// The commands of the services, the nodes and the client, and the requests that would be sent.
-fn system_lines(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Result<Lines, Failure> {
+fn system_lines(plan: &Plan, variables: &BTreeMap<String, String>) -> Result<Lines, Failure> {
     let mut cluster = sample_cluster(plan);
     let service_places = cluster.nodes.split_off(plan.node_names().len());
 
     let mut lines = Lines::new();
-    if let Some(system) = plan.description() {
+    if let Some(system) = &plan.system {
         let target = own_target(plan)?;
         let requests = target.preview(&cluster);
         for (service, place) in system.services.values().zip(&service_places) {
@@ -118,7 +118,7 @@ fn system_lines(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Result<
 }
 
 /// The steps of each fault that the user has defined.
-fn declared_fault_lines(plan: &RunSpec) -> Lines {
+fn declared_fault_lines(plan: &Plan) -> Lines {
     let mut lines = Lines::new();
     for (name, fault) in plan.declared_faults().iter() {
         let steps = fault.steps().map(|(key, step)| format!("{key}: {step}\n"));
@@ -128,7 +128,7 @@ fn declared_fault_lines(plan: &RunSpec) -> Lines {
 }
 
 /// The workload, and the user's programs that check its results.
-fn workload_lines(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Lines {
+fn workload_lines(plan: &Plan, variables: &BTreeMap<String, String>) -> Lines {
     let workload = match plan
         .workload_program()
         .and_then(|workload| workload.program())
@@ -140,7 +140,7 @@ fn workload_lines(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Lines
     if let Some(model) = plan.model_program() {
         lines.push(("model".into(), model.to_owned()));
     }
-    if let Some(check) = &plan.keys().own_test.check {
+    if let Some(check) = &plan.keys.own_test.check {
         lines.push(("check".into(), as_typed(&check.command_with(variables))));
     }
     lines
@@ -164,7 +164,7 @@ fn as_typed(words: &[String]) -> String {
     words.join(" ")
 }
 
-fn faults(plan: &RunSpec) -> Lines {
+fn faults(plan: &Plan) -> Lines {
     let planned = plan.injections.iter();
     let mut lines = Lines::from_iter(planned.map(|fault| {
         (
@@ -172,7 +172,7 @@ fn faults(plan: &RunSpec) -> Lines {
             fault.name().to_owned(),
         )
     }));
-    for trigger in &plan.keys().triggers {
+    for trigger in &plan.keys.triggers {
         let name = |strike: &Strike| match strike {
             Strike::Command if !trigger.faults.is_empty() => trigger.faults.join(" or "),
             strike => strike.to_string(),
@@ -248,7 +248,7 @@ fn service_lines(
 }
 
 /// The nodes and then the services, at addresses like those of a run.
-fn sample_cluster(plan: &RunSpec) -> Cluster {
+fn sample_cluster(plan: &Plan) -> Cluster {
     let names = [plan.node_names(), plan.service_names()].concat();
     let numbered: Vec<(NodeName, u8)> = names.into_iter().zip(1..).collect();
     // Nodes with addresses of their own have the same ports.

@@ -6,7 +6,7 @@ use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 
 use anyhow::Context;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_report::RunOutcome;
 
 use super::output::{self, Output};
@@ -28,7 +28,7 @@ pub(crate) fn run(arguments: &HuntArguments, is_in_namespaces: bool) -> Result<u
     let mut output = Output::new("hunt", arguments)?;
     let mut lab_choice = LabChoice::read(arguments, is_in_namespaces)?;
     if !arguments.dry_run {
-        lab_choice.ask_client()?;
+        lab_choice.ask_client();
     }
     let mut setup = lab_choice.set_up_preferred_lab()?;
     if arguments.dry_run {
@@ -158,13 +158,13 @@ fn write_for_ci(output: &mut Output, review: &Review<'_>, first: Option<&FirstFi
 
 /// A plan of the hunt with its first seed, and the scenario. It serves to find mistakes before a
 /// campaign is submitted.
-pub(crate) fn sample(arguments: &HuntArguments) -> Result<(RunSpec, Option<PathBuf>), Failure> {
+pub(crate) fn sample(arguments: &HuntArguments) -> Result<(Plan, Option<PathBuf>), Failure> {
     let mut choice = LabChoice::read(arguments, false)?;
     choice.runs_elsewhere = true;
     let setup = choice.set_up_preferred_lab()?;
-    let mut plan = setup.usual.into_plan();
+    let mut plan = setup.usual;
     plan.seed = setup.first_seed.unwrap_or_else(chance::seed);
-    Ok((plan.try_into()?, setup.scenario))
+    Ok((plan, setup.scenario))
 }
 
 /// Replaces this process by the same command in another lab. A process that has had threads cannot

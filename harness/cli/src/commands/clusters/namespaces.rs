@@ -6,7 +6,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use testimony_engine::{Draft, LabKind};
+use testimony_engine::{LabKind, Scenario};
 use testimony_lab::netns;
 use testimony_report::RunOutcome;
 use testimony_systems::targets;
@@ -27,7 +27,7 @@ pub(crate) fn needs_namespaces(command: &Command) -> bool {
     let lab = match command {
         Command::Client(arguments) => {
             let path = scenario_file::or_usual(arguments.scenario.as_deref());
-            let written = scenario_file::as_written(path.as_deref(), Draft::default());
+            let written = scenario_file::as_written(path.as_deref(), Scenario::default());
             written.ok().and_then(|(draft, _)| draft.lab)
         }
         Command::Run(arguments) if !arguments.dry_run => lab_of(arguments),
@@ -35,7 +35,7 @@ pub(crate) fn needs_namespaces(command: &Command) -> bool {
             if arguments.interleavings.is_none() && arguments.stop_at.is_none() =>
         {
             let folder = RunFolder::open(&arguments.run).ok();
-            folder.and_then(|folder| Some(folder.plan().ok()?.into_plan().lab))
+            folder.and_then(|folder| Some(folder.plan().ok()?.lab))
         }
         Command::Try => return true,
         _ => None,

@@ -4,16 +4,17 @@
 use std::path::Path;
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 
 use crate::answer::NextStep;
 use crate::commands::args::{HuntArguments, RunArguments, SharedArguments};
 use crate::running::scenario_file;
 use crate::search::hunt::USUAL_DURATION;
 
-pub(super) fn after_dry_run(arguments: &RunArguments, plan: &RunSpec) -> Option<NextStep> {
+pub(super) fn after_dry_run(arguments: &RunArguments, plan: &Plan) -> Option<NextStep> {
     let has_client = plan
-        .description()
+        .system
+        .as_ref()
         .is_some_and(|system| system.client.is_some());
     if has_client && arguments.has_only_scenario() {
         return Some(NextStep::on(
@@ -31,7 +32,7 @@ pub(super) fn without_faults(mut run: NextStep) -> NextStep {
     run
 }
 
-pub(super) fn after_pass(arguments: &RunArguments, plan: &RunSpec) -> Option<NextStep> {
+pub(super) fn after_pass(arguments: &RunArguments, plan: &Plan) -> Option<NextStep> {
     let nemesis = arguments.nemesis.as_ref().map(|words| words.join(","));
     if nemesis.as_deref() == Some("none") {
         return on_same_system("run", arguments, plan);
@@ -46,7 +47,7 @@ pub(super) fn after_pass(arguments: &RunArguments, plan: &RunSpec) -> Option<Nex
 
 /// The command to suggest after a pass: the same hunt for twice the time, and for the usual time
 /// at least. A shard gets none, since its pass says nothing about the other shards.
-pub(super) fn longer_hunt(arguments: &HuntArguments, plan: &RunSpec) -> Option<NextStep> {
+pub(super) fn longer_hunt(arguments: &HuntArguments, plan: &Plan) -> Option<NextStep> {
     if arguments.shard.is_some() {
         return None;
     }
@@ -88,7 +89,7 @@ fn as_option(duration: Duration) -> String {
 
 /// Builds a `command` that tests the same system as `arguments` do. `None` if they name a stored
 /// plan, which stands for one run.
-fn on_same_system(command: &str, arguments: &SharedArguments, plan: &RunSpec) -> Option<NextStep> {
+fn on_same_system(command: &str, arguments: &SharedArguments, plan: &Plan) -> Option<NextStep> {
     let mut step = match arguments.choice().scenario() {
         Some(path) if scenario_file::is_plan(&path) => return None,
         Some(path) => NextStep::on(command, &path),

@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use anyhow::anyhow;
 use serde::Serialize;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_report::{RunOutcome, counted};
 
 use crate::answer::{Answer, AnswerJson};
@@ -55,7 +55,7 @@ pub(crate) fn run(arguments: &ReplayArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// Loads the plan of the `original` run, and applies the command-line options to it.
-fn plan_to_replay(original: &RunFolder, arguments: &ReplayArguments) -> Result<RunSpec, Failure> {
+fn plan_to_replay(original: &RunFolder, arguments: &ReplayArguments) -> Result<Plan, Failure> {
     let mut plan = original.artifacts()?.plan;
     if arguments.interleavings.is_some() && !plan.lab_kind().row().has_interleavings {
         plan = for_the_virtual_lab(original)?;
@@ -66,7 +66,7 @@ fn plan_to_replay(original: &RunFolder, arguments: &ReplayArguments) -> Result<R
 /// Runs `plan` as often as the user asked, but stops early at a violation or at Ctrl-C.
 fn replay_until_violation(
     runner: &mut Runner<'_>,
-    plan: &RunSpec,
+    plan: &Plan,
     original: &RunFolder,
     arguments: &ReplayArguments,
 ) -> Result<ReplaySummary, Failure> {
@@ -147,7 +147,7 @@ impl ReplaySummary {
 
 fn stop(
     when: &When,
-    plan: RunSpec,
+    plan: Plan,
     earlier: &RunFolder,
     arguments: &ReplayArguments,
 ) -> Result<(), Failure> {

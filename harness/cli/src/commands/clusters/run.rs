@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, NemesisDraft, Plan, PlanError, RunSpec};
+use testimony_engine::{NemesisDraft, Plan, PlanError, Scenario};
 use testimony_report::{RunOutcome, counted};
 use testimony_sim::Simulator;
 
@@ -51,7 +51,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     arguments.choice().remark();
     let mut draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
     scenario_file::require_system(&draft)?;
-    ask_client(&mut draft, scenario.as_deref(), &arguments.overrides)?;
+    ask_client(&mut draft, scenario.as_deref(), &arguments.overrides);
     arguments.warn_of_time_limit();
     sweep(
         arguments,
@@ -63,7 +63,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// One of the command's plans, for finding mistakes before a campaign is submitted.
-pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
+pub(crate) fn sample(arguments: &RunArguments) -> Result<Plan, Failure> {
     let scenario = arguments.choice().scenario();
     let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
     scenario_file::require_system(&draft)?;
@@ -77,10 +77,10 @@ pub(crate) fn sample(arguments: &RunArguments) -> Result<RunSpec, Failure> {
 /// `suggest_next_command` chooses what the user should try next.
 pub(crate) fn sweep(
     arguments: &RunArguments,
-    config: &Draft,
+    config: &Scenario,
     scenario_path: Option<&Path>,
     output: &mut Output,
-    suggest_next_command: fn(&RunArguments, &RunSpec) -> Option<NextStep>,
+    suggest_next_command: fn(&RunArguments, &Plan) -> Option<NextStep>,
 ) -> Result<RunOutcome, Failure> {
     // Plan the first run now, so that mistakes in the configuration show before anything starts.
     let config = fit_to_this_machine(config)?;
@@ -126,16 +126,16 @@ pub(crate) fn sweep(
 /// does not print the warnings of planning twice.
 struct SeedPlanner<'a> {
     arguments: &'a RunArguments,
-    draft: &'a Draft,
+    draft: &'a Scenario,
     scenario: Option<&'a Path>,
     first_id: RunId,
-    first_plan: RunSpec,
+    first_plan: Plan,
 }
 
 impl<'a> SeedPlanner<'a> {
     fn new(
         arguments: &'a RunArguments,
-        draft: &'a Draft,
+        draft: &'a Scenario,
         scenario: Option<&'a Path>,
         seeds: &Seeds,
     ) -> Result<Self, Failure> {
@@ -158,7 +158,7 @@ impl<'a> SeedPlanner<'a> {
         })
     }
 
-    fn plan_for(&self, id: RunId) -> Result<RunSpec, Failure> {
+    fn plan_for(&self, id: RunId) -> Result<Plan, Failure> {
         if id == self.first_id {
             return Ok(self.first_plan.clone());
         }
@@ -167,7 +167,7 @@ impl<'a> SeedPlanner<'a> {
         }
 
         console::tell(&format!("no fault fits into {id}, so it runs without any"));
-        let calm = Draft {
+        let calm = Scenario {
             // The faults that this run lacks may have chosen the lab.
             lab: Some(self.first_plan.lab.clone()),
             nemesis: Some(NemesisDraft::only([])),
@@ -178,9 +178,9 @@ impl<'a> SeedPlanner<'a> {
 }
 
 /// Whether the seed draws only faults that are too long for the run, or too large for its cluster.
-fn lacks_room_for_faults(draft: &Draft, seed: u64) -> bool {
+fn lacks_room_for_faults(draft: &Scenario, seed: u64) -> bool {
     let Ok(info) = info(draft) else { return false };
-    let seeded = Draft {
+    let seeded = Scenario {
         seed: Some(seed),
         ..draft.clone()
     };
@@ -191,7 +191,7 @@ fn lacks_room_for_faults(draft: &Draft, seed: u64) -> bool {
 }
 
 /// Adapts a copy of `draft` to what this machine supports.
-fn fit_to_this_machine(draft: &Draft) -> Result<Draft, Failure> {
+fn fit_to_this_machine(draft: &Scenario) -> Result<Scenario, Failure> {
     let mut fitted = draft.clone();
     machine::fit(&mut fitted, &info(draft)?, Draws::OfRun)?;
     Ok(fitted)
@@ -200,7 +200,7 @@ fn fit_to_this_machine(draft: &Draft) -> Result<Draft, Failure> {
 /// Decides how many of the runs go on at once, when they stop, and where their results go.
 fn schedule_runs(
     arguments: &RunArguments,
-    first_plan: &RunSpec,
+    first_plan: &Plan,
     scenario: Option<&Path>,
     seeds: Seeds,
 ) -> Result<Sweep, Failure> {
@@ -240,8 +240,8 @@ fn count_and_show(run: RunResult, sweep: &mut Sweep, output: &mut Output) {
 /// Tells the user what the passing runs have left untested.
 fn warn_of_coverage_gaps(
     arguments: &RunArguments,
-    draft: &Draft,
-    first_plan: &RunSpec,
+    draft: &Scenario,
+    first_plan: &Plan,
     results: &Results,
 ) {
     if results.runs() > 1 {
@@ -252,7 +252,7 @@ fn warn_of_coverage_gaps(
 }
 
 /// Chooses how many runs go on at once. A single job or run needs no worker process.
-fn choose_jobs(arguments: &RunArguments, plan: &RunSpec, seeds: &Seeds) -> Result<Jobs, Failure> {
+fn choose_jobs(arguments: &RunArguments, plan: &Plan, seeds: &Seeds) -> Result<Jobs, Failure> {
     let count = workers::jobs(arguments.jobs, plan.lab_kind(), seeds.shard.is_some())?;
     if count == 1 || seeds.planned() == Some(1) {
         return Ok(Jobs::new(1, Place::Here));
@@ -297,10 +297,10 @@ fn tell_limits_of_one_pass(tried: &Counts) {
 
 /// Warns of the kinds of faults that no run has tried. Each seed draws only some, so a few seeds
 /// may miss the one that matters.
-fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
+fn tell_untried(draft: &Scenario, usual: &Plan, tried: &Counts) {
     let Ok(info) = info(draft) else { return };
     let drawn = (0..SEEDS_SAMPLED).filter_map(|seed| {
-        let sampled = Draft {
+        let sampled = Scenario {
             seed: Some(seed),
             time: Some(usual.time.min(TIME_SAMPLED)),
             ..draft.clone()
@@ -325,7 +325,7 @@ fn tell_untried(draft: &Draft, usual: &RunSpec, tried: &Counts) {
 /// scenario is a complete plan, which asks for one particular run.
 fn first_failed_regression(
     arguments: &RunArguments,
-    usual: &RunSpec,
+    usual: &Plan,
     scenario: Option<&Path>,
 ) -> Result<Option<RunResult>, Failure> {
     let regressions = Regressions {
@@ -413,7 +413,7 @@ fn print_summary(arguments: &RunArguments, sweep: &Sweep, after_pass: Option<Nex
     }
 }
 
-fn seeds(arguments: &RunArguments, draft: &Draft) -> Seeds {
+fn seeds(arguments: &RunArguments, draft: &Scenario) -> Seeds {
     // Shards use seed 0 and not a random one, so that they belong to one campaign.
     let drawn = || arguments.shard.map_or_else(chance::seed, |_| 0);
     let range = arguments.seeds.as_ref();
@@ -427,11 +427,11 @@ fn seeds(arguments: &RunArguments, draft: &Draft) -> Seeds {
 
 fn plan(
     arguments: &RunArguments,
-    draft: &Draft,
+    draft: &Scenario,
     scenario: Option<&Path>,
     id: RunId,
-) -> Result<RunSpec, Failure> {
-    let draft = Draft {
+) -> Result<Plan, Failure> {
+    let draft = Scenario {
         seed: Some(id.seed),
         ..draft.clone()
     };

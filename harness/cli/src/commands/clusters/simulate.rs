@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::{Draft, LabKind, RunSpec, TargetInfo};
+use testimony_engine::{LabKind, Plan, Scenario, TargetInfo};
 use testimony_report::RunOutcome;
 use testimony_sim::Simulator;
 use testimony_systems::targets;
@@ -56,7 +56,7 @@ fn output_folder(arguments: &SimulateArguments) -> &Path {
 }
 
 /// Decides how many of the runs go on at once, when they stop, and where their results go.
-fn schedule_runs(arguments: &SimulateArguments, draft: &Draft) -> Result<Sweep, Failure> {
+fn schedule_runs(arguments: &SimulateArguments, draft: &Scenario) -> Result<Sweep, Failure> {
     let seeds = Seeds::of(&arguments.seeds, arguments.shard);
     let threads = arguments.jobs.unwrap_or_else(limits::cores).max(1);
     let jobs = Jobs::new(threads, Place::Memory);
@@ -77,7 +77,7 @@ fn schedule_runs(arguments: &SimulateArguments, draft: &Draft) -> Result<Sweep, 
 /// Simulates the seeds in memory. Returns those without a violation that `--out` asks to save.
 fn simulate_all(
     sweep: &mut Sweep,
-    plan_for: &(dyn Fn(u64) -> Result<RunSpec, Failure> + Sync),
+    plan_for: &(dyn Fn(u64) -> Result<Plan, Failure> + Sync),
     arguments: &SimulateArguments,
 ) -> Result<Vec<u64>, Failure> {
     let run_one = |id: RunId| Ok(simulate_one(id, plan_for(id.seed), arguments));
@@ -101,7 +101,7 @@ fn simulate_all(
 /// Simulates one run in memory, or records why it could not be planned.
 fn simulate_one(
     id: RunId,
-    plan: Result<RunSpec, Failure>,
+    plan: Result<Plan, Failure>,
     arguments: &SimulateArguments,
 ) -> RunResult {
     let measures_failover = false;
@@ -131,7 +131,7 @@ fn print_summary(results: &Results, arguments: &SimulateArguments) {
 }
 
 /// One of the command's plans, for finding mistakes before a campaign is submitted.
-pub(crate) fn sample(arguments: &SimulateArguments) -> Result<RunSpec, Failure> {
+pub(crate) fn sample(arguments: &SimulateArguments) -> Result<Plan, Failure> {
     let draft = draft(arguments)?;
     let info = simulated(&planning::targets::target_name(&draft))?;
     plan(&draft, &info, 0, arguments.choice().scenario().as_deref())
@@ -139,12 +139,12 @@ pub(crate) fn sample(arguments: &SimulateArguments) -> Result<RunSpec, Failure> 
 
 /// The plan of one seed.
 fn plan(
-    draft: &Draft,
+    draft: &Scenario,
     info: &TargetInfo,
     seed: u64,
     scenario: Option<&Path>,
-) -> Result<RunSpec, Failure> {
-    let draft = Draft {
+) -> Result<Plan, Failure> {
+    let draft = Scenario {
         seed: Some(seed),
         ..draft.clone()
     };
@@ -171,7 +171,7 @@ fn simulated(name: &str) -> Result<TargetInfo, Failure> {
     }
 }
 
-fn subject(arguments: &SimulateArguments, draft: &Draft) -> Subject {
+fn subject(arguments: &SimulateArguments, draft: &Scenario) -> Subject {
     let target = draft.target.clone();
     Subject {
         method: Method::Simulate,
@@ -186,7 +186,7 @@ fn subject(arguments: &SimulateArguments, draft: &Draft) -> Subject {
 /// Simulates the failing seeds again to write their run folders, and then the `other_seeds`.
 fn save_runs(
     arguments: &SimulateArguments,
-    plan_for: &dyn Fn(u64) -> Result<RunSpec, Failure>,
+    plan_for: &dyn Fn(u64) -> Result<Plan, Failure>,
     other_seeds: &[u64],
     results: &mut Results,
 ) -> Result<(), Failure> {
@@ -285,8 +285,8 @@ fn typed_words(arguments: &SimulateArguments) -> String {
 /// The default virtual time for which a run injects faults.
 const TIME: Duration = Duration::from_secs(60);
 
-fn draft(arguments: &SimulateArguments) -> Result<Draft, Failure> {
-    let typed = Draft {
+fn draft(arguments: &SimulateArguments) -> Result<Scenario, Failure> {
+    let typed = Scenario {
         lab: Some(LabKind::Sim.to_string()),
         nodes: arguments.nodes,
         clients: arguments.clients,

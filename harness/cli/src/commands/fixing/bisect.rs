@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use anyhow::anyhow;
 use serde::Serialize;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_report::RunOutcome;
 
 use super::red_run::RedRun;
@@ -35,7 +35,7 @@ enum CommitVerdict {
 struct Bisection<'a> {
     arguments: &'a BisectArguments,
     red_run: &'a RedRun,
-    plan: RunSpec,
+    plan: Plan,
     rate: Rate,
     tree: WorkTree,
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::Serialize;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_report::{RunOutcome, counted};
 
 use super::rates::Measured;
@@ -148,7 +148,7 @@ fn measure(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutco
 /// the next command. `passes_needed` is how many passing runs in a row would prove a fix.
 fn reproduced(
     red_run: &RedRun,
-    plan: &RunSpec,
+    plan: &Plan,
     reruns: &RerunResults,
     passes_needed: u64,
 ) -> ConfirmVerdict {
@@ -189,7 +189,7 @@ fn advice_on_fixing(passes: u64, path_and_options: &str) -> String {
 }
 
 /// The verdict for a finding that did not come back.
-fn not_reproduced(red_run: &RedRun, plan: &RunSpec, reruns: &RerunResults) -> ConfirmVerdict {
+fn not_reproduced(red_run: &RedRun, plan: &Plan, reruns: &RerunResults) -> ConfirmVerdict {
     let remarks = remarks_on_reruns(reruns);
     let path_and_options = red_run.arguments_for(plan);
 
@@ -313,7 +313,7 @@ fn test_fix(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutc
 }
 
 /// Brings a recorded plan up to date with its scenario file. Returns what has changed.
-fn update_to_current_scenario(plan: &mut RunSpec) -> Result<Vec<String>, Failure> {
+fn update_to_current_scenario(plan: &mut Plan) -> Result<Vec<String>, Failure> {
     let today = TodaysPlan::load(plan, None)?;
     *plan = today.plan;
     if let Some(warning) = &today.warning {
@@ -326,7 +326,7 @@ fn update_to_current_scenario(plan: &mut RunSpec) -> Result<Vec<String>, Failure
 /// time is up.
 fn rerun_until_decided(
     red_run: &RedRun,
-    plan: &RunSpec,
+    plan: &Plan,
     measured: &Measured,
     arguments: &ConfirmArguments,
 ) -> Result<RerunResults, Failure> {

@@ -5,7 +5,7 @@ use std::fs;
 use std::io::Write;
 
 use serde::Serialize;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_report::{RunOutcome, counted};
 
 use super::red_run::RedRun;
@@ -88,11 +88,11 @@ pub(crate) fn run(arguments: &KeepArguments) -> Result<RunOutcome, Failure> {
 }
 
 /// Chooses how often to run a regression whose plan fails at this `rate`.
-fn choose_run_count(plan: &RunSpec, rate: Rate) -> u64 {
+fn choose_run_count(plan: &Plan, rate: Rate) -> u64 {
     match rate.runs_to_reproduce() {
         Some(runs) if plan.lab_kind().row().repeatable => runs.min(RUNS_MAX),
         Some(runs) => runs.min(FEW_RUNS),
-        None if plan.virtual_lab().breakpoints().is_empty() => FEW_RUNS,
+        None if plan.virtual_lab.breakpoints().is_empty() => FEW_RUNS,
         // Each run searches anew for the race of a plan with breakpoints, and few find it.
         None => RACE_RUNS,
     }
@@ -113,7 +113,7 @@ fn describe_regression(path: &str, runs: u64, rate: Rate) -> String {
 }
 
 /// Says which variables the file records, and which it needs from the environment.
-fn describe_variables(plan: &RunSpec) -> String {
+fn describe_variables(plan: &Plan) -> String {
     let mut text = String::new();
     let recorded = Vec::from_iter(plan.variables().into_keys()).join(", ");
     if !recorded.is_empty() {

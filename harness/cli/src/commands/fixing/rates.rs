@@ -5,7 +5,7 @@ use std::fs;
 
 use anyhow::{Context, ensure};
 use serde::{Deserialize, Serialize};
-use testimony_engine::{RunSpec, quoted};
+use testimony_engine::{Plan, quoted};
 
 use crate::campaign::repetition::occurrences::RunsWith;
 use crate::files::run_folder::RunFolder;
@@ -133,9 +133,9 @@ impl Measured {
 
 impl Settings {
     /// The settings in which `changed` differs from `own`.
-    pub(super) fn changed(own: &RunSpec, changed: &RunSpec) -> Self {
-        let program = |plan: &RunSpec| {
-            let server = &plan.keys().server;
+    pub(super) fn changed(own: &Plan, changed: &Plan) -> Self {
+        let program = |plan: &Plan| {
+            let server = &plan.keys.server;
             let ran = server.ran.as_ref().map(|ran| ran.path.clone());
             server.program.clone().or(ran)
         };

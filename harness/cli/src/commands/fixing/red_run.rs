@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_report::RunOutcome;
 use testimony_sim::Simulator;
 
@@ -25,7 +25,7 @@ use crate::shell::limits::Limits;
 /// A run with a finding.
 pub(super) struct RedRun {
     pub(super) folder: RunFolder,
-    pub(super) plan: RunSpec,
+    pub(super) plan: Plan,
     /// The finding's signature, which is the same in every run that has it.
     pub(super) signature: String,
     /// The description of the finding in this run.
@@ -67,7 +67,7 @@ impl RedRun {
     }
 
     /// The finding's stored rate under the variables and the program of `plan`.
-    pub(super) fn measured(&self, plan: &RunSpec) -> Measured {
+    pub(super) fn measured(&self, plan: &Plan) -> Measured {
         self.rates.with(&self.settings(plan))
     }
 
@@ -85,7 +85,7 @@ impl RedRun {
 
     /// The failure rate that a fix has to get below: the rate measured under the settings of
     /// `plan`, or else under the original run's. Rates under other settings are not comparable.
-    pub(super) fn rate_to_beat(&self, plan: &RunSpec) -> Result<Measured, Failure> {
+    pub(super) fn rate_to_beat(&self, plan: &Plan) -> Result<Measured, Failure> {
         let rates = [plan, &self.plan].map(|plan| self.measured(plan));
         let known = rates.into_iter().find(|measured| measured.rate.hits > 0);
         known.ok_or_else(|| {
@@ -103,26 +103,22 @@ impl RedRun {
 
     /// The command-line arguments that select `plan`: the run's folder, and any `--set` and
     /// `--program`.
-    pub(super) fn arguments_for(&self, plan: &RunSpec) -> String {
+    pub(super) fn arguments_for(&self, plan: &Plan) -> String {
         self.quoted_path() + &self.settings(plan).options()
     }
 
     /// The command that tests a fix with runs of `plan`.
-    pub(super) fn command_to_test_fix(&self, plan: &RunSpec) -> NextStep {
+    pub(super) fn command_to_test_fix(&self, plan: &Plan) -> NextStep {
         NextStep::new(format!("confirm {} --fixed", self.arguments_for(plan)))
     }
 
-    fn settings(&self, plan: &RunSpec) -> Settings {
+    fn settings(&self, plan: &Plan) -> Settings {
         Settings::changed(&self.plan, plan)
     }
 
     /// Prepares to repeat `plan` on the current code, with seeds that earlier measurements have not
     /// used.
-    pub(super) fn repetition<'a>(
-        &'a self,
-        plan: &'a RunSpec,
-        how: &'a Repeating,
-    ) -> Repetition<'a> {
+    pub(super) fn repetition<'a>(&'a self, plan: &'a Plan, how: &'a Repeating) -> Repetition<'a> {
         Repetition {
             plan,
             finding: Some(&self.signature),
@@ -141,7 +137,7 @@ impl RedRun {
     }
 
     /// Saves the updated rate of `plan` in `rate.json`, after further runs.
-    pub(super) fn store(&mut self, plan: &RunSpec, reruns: &RerunResults) -> Result<(), Failure> {
+    pub(super) fn store(&mut self, plan: &Plan, reruns: &RerunResults) -> Result<(), Failure> {
         let before = self.measured(plan);
         let mut runs_with = RunsWith::new();
         for (what, rate) in self.rates_with(&before) {
@@ -159,7 +155,7 @@ impl RedRun {
 /// plan's verdict depends on its length.
 fn early_end(run: &DecidedRun, signature: &str) -> Option<u64> {
     let plan = run.plan();
-    let keys = plan.keys();
+    let keys = &plan.keys;
     let needs_its_length = keys.shrunk
         || keys.require_availability.is_some()
         || keys.updates_until.is_some()

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use testimony_engine::{Draft, RunSpec};
+use testimony_engine::{Plan, Scenario};
 
 /// The file that `testimony init` writes and `testimony run` looks for.
 pub(crate) const SCENARIO: &str = "scenario.toml";
@@ -18,18 +18,17 @@ pub(crate) fn is_trusted(command: &str) -> bool {
 
 fn named_by_scenario() -> Option<String> {
     let text = fs::read_to_string(SCENARIO).ok()?;
-    let mut draft = Draft::from_toml(&text).ok()?;
-    let workload = draft.change_keys(|keys| keys.own_test.workload.take());
-    workload.ok()??.model_program
+    let scenario = Scenario::from_toml(&text).ok()?;
+    scenario.keys.own_test.workload?.model_program
 }
 
 /// The working directory of a run's model program, if the run's copies of the project's files
 /// replace the project. A trusted command never runs there, since the copies may be a stranger's.
-pub(crate) fn folder(run: &Path, plan: &RunSpec) -> Option<PathBuf> {
+pub(crate) fn folder(run: &Path, plan: &Plan) -> Option<PathBuf> {
     if is_trusted(plan.model_program()?) {
         return None;
     }
-    let start = plan.virtual_lab().folder.as_deref()?;
+    let start = plan.virtual_lab.folder.as_deref()?;
     carried_folder(run, Path::new(start))
 }
 

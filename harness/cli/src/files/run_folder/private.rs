@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use memchr::memmem;
 use testimony_box::{Project, paths};
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::plan::virtual_lab::Fingerprint;
 
 use super::project::{CARRIED, project_at, stand_in, within};
@@ -61,10 +61,10 @@ pub(crate) struct PrivateFiles {
 
 impl PrivateFiles {
     /// If the scenario is not in `project`, the plan's file in the folder `run` takes its place.
-    pub(crate) fn new(project: &Project, plan: &RunSpec, run: Option<&Path>) -> Self {
+    pub(crate) fn new(project: &Project, plan: &Plan, run: Option<&Path>) -> Self {
         let root = fs::canonicalize(&project.source).unwrap_or_else(|_| project.source.clone());
         let here = within(project, &project.start).unwrap_or_default();
-        let origin = plan.keys().origin.as_ref();
+        let origin = plan.keys.origin.as_ref();
         let scenario = origin.and_then(|origin| here.join(&origin.scenario).canonicalize().ok());
         let readers = match (scenario, run) {
             (Some(scenario), _) => readers_below(&root, &scenario),
@@ -73,7 +73,8 @@ impl PrivateFiles {
         };
 
         let connection = plan
-            .description()
+            .system
+            .as_ref()
             .and_then(|system| system.connection.as_ref());
         let identity = connection.and_then(|connection| connection.identity.as_ref());
         PrivateFiles {
@@ -114,8 +115,8 @@ pub(crate) struct PrivateCopies {
 }
 
 impl PrivateCopies {
-    pub(crate) fn find(run: &RunFolder, plan: &RunSpec) -> Self {
-        let start = Path::new(plan.virtual_lab().folder.as_deref().unwrap_or_default());
+    pub(crate) fn find(run: &RunFolder, plan: &Plan) -> Self {
+        let start = Path::new(plan.virtual_lab.folder.as_deref().unwrap_or_default());
         let here = std::env::current_dir().unwrap_or_default();
         let place = run.path().canonicalize().unwrap_or_default();
         let folders = [here.as_path()]

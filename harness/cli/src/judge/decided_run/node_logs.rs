@@ -71,15 +71,15 @@ pub(super) fn lines(
 
 /// The paths at which a run asks the nodes about themselves. A placeholder stays in its braces.
 fn probe_paths(plan: &Plan) -> Vec<String> {
-    let Some(system) = plan.description() else {
+    let Some(system) = &plan.system else {
         return Vec::new();
     };
     let mut paths = Vec::new();
-    paths.extend(system.ready.map(|ready| ready.path));
-    paths.extend(system.leader.map(|leader| leader.path));
-    if let Some(replica) = system.replica {
-        paths.extend(replica.digest.map(|digest| digest.path));
-        paths.extend(replica.read.map(|read| read.path.to_string()));
+    paths.extend(system.ready.iter().map(|ready| ready.path.clone()));
+    paths.extend(system.leader.iter().map(|leader| leader.path.clone()));
+    if let Some(replica) = &system.replica {
+        paths.extend(replica.digest.iter().map(|digest| digest.path.clone()));
+        paths.extend(replica.read.iter().map(|read| read.path.to_string()));
     }
     paths
 }

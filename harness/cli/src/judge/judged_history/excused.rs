@@ -12,7 +12,7 @@ use testimony_checker::{Exhausted, Reason, Standing, Verdict, Witness};
 use testimony_engine::finding::{Excusable, FaultTime, excused_times};
 use testimony_engine::proof::EndRecord;
 use testimony_engine::workload::steps::only_reads;
-use testimony_engine::{InjectionRecord, RunSpec};
+use testimony_engine::{InjectionRecord, Plan};
 use testimony_history::{Answer, Call, Operation, Outcome, Property, RecordedHistory};
 use testimony_report::ExcusedAnswers;
 
@@ -41,7 +41,7 @@ impl JudgedHistory {
     /// Returns the new judgement, or `self` unchanged if nothing can be excused.
     pub(in crate::judge) fn without_excused(
         self,
-        plan: &RunSpec,
+        plan: &Plan,
         faults: &[InjectionRecord],
         ending: Option<&EndRecord>,
         limits: &Limits,
@@ -230,8 +230,8 @@ fn has_result(operation: &RecordedCall) -> bool {
 }
 
 /// The nanoseconds of a run in which its faults excuse `finding`.
-fn periods_allowing(finding: Excusable, plan: &RunSpec, faults: &[FaultTime]) -> Vec<Range<u64>> {
-    let times = excused_times(finding, &plan.keys().findings.excuses, faults);
+fn periods_allowing(finding: Excusable, plan: &Plan, faults: &[FaultTime]) -> Vec<Range<u64>> {
+    let times = excused_times(finding, &plan.keys.findings.excuses, faults);
     times.iter().map(|time| time.start.0..time.end.0).collect()
 }
 
@@ -331,7 +331,7 @@ mod tests {
     use std::fmt::Write;
 
     use serde_json::json;
-    use testimony_engine::{Draft, Plan};
+    use testimony_engine::{Plan, Scenario};
 
     use super::*;
     use crate::files::source::Source;
@@ -344,7 +344,7 @@ mod tests {
             "seed = 1\nlab = 'sim'\nworkload.name = 'register'\n\
              findings.excuses = [{{ faults = ['kill-all'], findings = ['{excused}'], for = '1s' }}]"
         );
-        let draft = Draft::from_toml(&scenario).unwrap();
+        let draft = Scenario::from_toml(&scenario).unwrap();
         let plan = Plan::resolve(draft, &testimony_systems::targets()[0]).unwrap();
         let mut lines = "{\"testimony\":1,\"model\":\"register\"}\n".to_owned();
         let mut faults = Vec::new();
@@ -374,7 +374,7 @@ mod tests {
         let file = HistoryFile::read_lines(String::new(), source, &as_recorded(&plan)).unwrap();
         let limits = Limits::default();
         let judged = JudgedHistory::judge_recorded(file, &limits).unwrap();
-        let judged = judged.without_excused(&RunSpec::of(&plan), &faults, None, &limits);
+        let judged = judged.without_excused(&plan, &faults, None, &limits);
         judged.unwrap().detailed.judgement.verdict.standing()
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use testimony_engine::story::call_in_words;
-use testimony_engine::{RunSpec, span};
+use testimony_engine::{Plan, span};
 use testimony_history::Call;
 use testimony_sim::Simulator;
 
@@ -23,7 +23,7 @@ use crate::shell::failure::Failure;
 #[derive(Debug)]
 pub(super) struct Pulse {
     /// The run's plan. `None` during the trial start of a node, before any plan exists.
-    plan: Option<RunSpec>,
+    plan: Option<Plan>,
     pub(super) thread: ObservedThread,
     pub(super) activities: AtomicU64,
     /// The index in the plan of the node that was called last.
@@ -56,7 +56,7 @@ pub(super) enum Halt {
 
 impl Pulse {
     /// The state for watching a run that begins on this thread.
-    pub(super) fn new(plan: Option<&RunSpec>) -> Self {
+    pub(super) fn new(plan: Option<&Plan>) -> Self {
         Pulse {
             plan: plan.cloned(),
             thread: ObservedThread::current(),

@@ -54,10 +54,7 @@ fn a_step_that_never_returns_fails_the_test_with_its_seed_its_node_and_its_plan(
             let protocol = Protocol::of::<Stuck>(watchdog);
             let (draft, target) =
                 protocol.target(&Options::new("stuck").scenario("seed = 77\nlab = 'sim'"))?;
-            crate::running::simulation::repeats(
-                protocol.simulator,
-                &RunSpec::of(&Plan::resolve(draft, &target)?),
-            )
+            crate::running::simulation::repeats(protocol.simulator, &Plan::resolve(draft, &target)?)
         },
     );
     let text = failed.unwrap_err().to_string();
@@ -115,7 +112,7 @@ fn a_panic_of_the_model_after_a_run_names_the_seed_and_the_operation() {
     let failed = guard::<()>(PATIENCE, Simulator::BUNDLED, out.path(), |watchdog| {
         let options = Options::new("bank").scenario("seed = 77\nlab = 'sim'");
         let (draft, target) = Protocol::of::<Stuck>(watchdog).target(&options)?;
-        drop(watchdog.follow(Some(&RunSpec::of(&Plan::resolve(draft, &target)?))));
+        drop(watchdog.follow(Some(&Plan::resolve(draft, &target)?)));
         let call = testimony_history::Call {
             f: "pay".into(),
             key: None,
@@ -173,7 +170,7 @@ fn a_task_of_spawn_blocking_that_waits_for_another_task_is_refused_by_name() {
         let protocol = Protocol::of::<Async<Waiting>>(watchdog);
         let (draft, target) =
             protocol.target(&Options::new("waiting").scenario("seed = 1\nlab = 'sim'"))?;
-        let plan = RunSpec::of(&Plan::resolve(draft, &target)?);
+        let plan = Plan::resolve(draft, &target)?;
         crate::running::simulation::repeats(protocol.simulator, &plan)
     });
     let text = failed.unwrap_err().to_string();

@@ -7,7 +7,7 @@ use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_lab::Death;
 
 use crate::files::run_folder::RunFolder;
@@ -21,7 +21,7 @@ const TAIL_BYTES: u64 = 4_000;
 
 /// Adds the end of the node's stdout, where many servers write their errors, and advice on a port
 /// that is taken. Any other failure stays as it is.
-pub(crate) fn explain(failure: Failure, plan: &RunSpec, folder: &RunFolder) -> Failure {
+pub(crate) fn explain(failure: Failure, plan: &Plan, folder: &RunFolder) -> Failure {
     let Some(node) = failure
         .broke_off()
         .and_then(|run| run.died_at_start.as_ref())

@@ -1,6 +1,6 @@
 //! What a person sees while a run goes on: a bar on a terminal, a few quiet lines otherwise.
 
-use testimony_engine::{Phase, RunSpec};
+use testimony_engine::{Phase, Plan};
 use testimony_lab::Progress;
 
 use crate::shell::console;
@@ -17,13 +17,13 @@ pub(crate) struct Display {
 }
 
 impl Display {
-    pub(crate) fn new(plan: &RunSpec) -> Self {
+    pub(crate) fn new(plan: &Plan) -> Self {
         let length = (plan.warm_up + plan.time).as_millis();
         let bar = Bar::of(u64::try_from(length).unwrap_or(u64::MAX));
         Display {
             bar,
             phase: None,
-            has_faults: !plan.injections.is_empty() || !plan.keys().triggers.is_empty(),
+            has_faults: !plan.injections.is_empty() || !plan.keys.triggers.is_empty(),
             sees_calls: plan.workload_program().is_none(),
         }
     }

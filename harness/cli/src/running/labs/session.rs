@@ -4,8 +4,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context;
+use testimony_engine::Plan;
 use testimony_engine::scenario::Setup;
-use testimony_engine::{Plan, RunSpec};
 use testimony_lab::{Ended, LabError, LabOptions, Launcher};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -55,7 +55,7 @@ impl Session {
 /// Runs a test of real programs in the test environment ("lab") of `session`, and records it in
 /// `folder`. If it fails midway, the folder keeps what was recorded until then.
 pub(crate) fn run(
-    plan: &RunSpec,
+    plan: &Plan,
     session: Session,
     folder: &Path,
     continues_after_violation: bool,
@@ -91,7 +91,7 @@ pub(crate) fn run(
 
 /// Configures a lab to record in `folder`, to show its progress, and to obey `interrupts`.
 fn lab_options(
-    plan: &RunSpec,
+    plan: &Plan,
     folder: &Path,
     interrupts: UnboundedReceiver<()>,
 ) -> Result<LabOptions, Failure> {
@@ -112,12 +112,15 @@ fn lab_options(
 }
 
 /// How long the nodes may take until they answer.
-fn start_deadline(plan: &RunSpec) -> Duration {
+fn start_deadline(plan: &Plan) -> Duration {
     let usual = match plan.external {
         Some(_) => EXTERNAL_DEADLINE,
         None => Setup::USUAL_LIMIT,
     };
-    let setup = plan.description().and_then(|system| system.setup.as_ref());
+    let setup = plan
+        .system
+        .as_ref()
+        .and_then(|system| system.setup.as_ref());
     setup.and_then(|setup| setup.timeout).unwrap_or(usual)
 }
 
@@ -152,7 +155,7 @@ fn note_or_fail(error: LabError, run_end: &mut RunEnd, folder: &Path) -> Result<
 }
 
 /// The current directory, if the plan has commands of the user whose relative paths start there.
-fn working_directory_for_replay(plan: &RunSpec) -> Option<String> {
+fn working_directory_for_replay(plan: &Plan) -> Option<String> {
     let has_commands = plan.system.is_some() || plan.program.is_some();
     if has_commands && !plan.lab_kind().row().repeatable {
         run_folder::here()
@@ -187,7 +190,7 @@ fn broke_off(error: LabError, folder: &Path) -> Failure {
 
 /// The message to print at an interrupt. `None` in a child process, since its parent gets the same
 /// signal and prints one.
-pub(crate) fn interrupt_message(plan: &RunSpec) -> Option<&'static str> {
+pub(crate) fn interrupt_message(plan: &Plan) -> Option<&'static str> {
     if program::is_delegate() {
         None
     } else if plan.workload_program().is_some() {

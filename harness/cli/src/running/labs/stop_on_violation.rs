@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, TryRecvError, channel}
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::Plan;
 use testimony_report::StoppedEarly;
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -62,11 +62,11 @@ impl StopOnViolation {
     /// Whether the live check can judge this plan. It would stop at a stale read that a weaker
     /// promise or an excuse allows, knows no model of the user's, and does not see the calls of a
     /// workload program.
-    pub(crate) fn can_watch(plan: &RunSpec) -> bool {
-        let excuses = plan.keys().findings.excuses.iter();
+    pub(crate) fn can_watch(plan: &Plan) -> bool {
+        let excuses = plan.keys.findings.excuses.iter();
         let mut excused = excuses.flat_map(|excuse| &excuse.findings);
-        plan.promise().is_none()
-            && plan.keys().own_test.workload.is_none()
+        plan.weaker_promise().is_none()
+            && plan.keys.own_test.workload.is_none()
             && !excused.any(|finding| finding.is_of_history())
     }
 

@@ -7,16 +7,13 @@ use std::path::Path;
 use std::time::Duration;
 
 use testimony_engine::finding::own::is_banner;
-use testimony_engine::plan::isolation;
-use testimony_engine::plan::promise::PROMISE;
-use testimony_engine::{Draft, NemesisDraft, Plan, RunSpec, quoted};
+use testimony_engine::{NemesisDraft, Plan, Scenario, quoted};
 use testimony_systems::scenario::{announced_in, init_line};
 
 use super::Overrides;
 use super::targets::info;
 use crate::judge::properties::model_program::process::Process;
 use crate::running::{scenario_file, secrets};
-use crate::shell::failure::Failure;
 
 /// As long as a run waits for the answer to `init`.
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -27,25 +24,24 @@ const OUTPUT_MAX: u64 = 1 << 16;
 /// stored plan stays as it is.
 ///
 /// A mistake in the scenario or in the program is left to the run, which can say more about it.
-pub(crate) fn ask_client(
-    draft: &mut Draft,
-    scenario: Option<&Path>,
-    overrides: &Overrides,
-) -> Result<(), Failure> {
-    let has_program = draft.description().is_some_and(|own| own.client.is_some());
+pub(crate) fn ask_client(draft: &mut Scenario, scenario: Option<&Path>, overrides: &Overrides) {
+    let has_program = draft
+        .system
+        .as_ref()
+        .is_some_and(|own| own.client.is_some());
     if !has_program || scenario.is_some_and(scenario_file::is_plan) {
-        return Ok(());
+        return;
     }
 
     let announced = plan_to_ask_with(draft, overrides).and_then(|plan| ask(&plan));
     let silence = (!draft.chooses_calls()).then(BTreeSet::new);
-    Ok(draft.change_keys(|keys| keys.offered = announced.or(silence))?)
+    draft.keys.offered = announced.or(silence);
 }
 
 /// A plan that has the draft's variables and workload.
-fn plan_to_ask_with(draft: &Draft, overrides: &Overrides) -> Option<RunSpec> {
+fn plan_to_ask_with(draft: &Scenario, overrides: &Overrides) -> Option<Plan> {
     let target = info(draft).ok()?;
-    let mut calm = Draft {
+    let mut calm = Scenario {
         seed: Some(0),
         lab: target.lab_for(draft).map(str::to_owned),
         nemesis: Some(NemesisDraft::only([])),
@@ -53,23 +49,25 @@ fn plan_to_ask_with(draft: &Draft, overrides: &Overrides) -> Option<RunSpec> {
     };
     // A promise or a mix may fit only the workload that the answer will choose.
     let plan = Plan::resolve(calm.clone(), &target).or_else(|_| {
-        calm.settings
-            .retain(|name, _| name != PROMISE && !isolation::is_setting(name));
+        calm.promise = None;
+        calm.isolation = None;
+        calm.level = None;
         calm.workload = None;
         Plan::resolve(calm, &target)
     });
 
-    let mut plan = RunSpec::try_from(plan.ok()?).ok()?;
+    let mut plan = plan.ok()?;
     for assignment in &overrides.variables {
         super::apply_assignment(&mut plan, assignment).ok()?;
     }
     Some(plan)
 }
 
-fn ask(plan: &RunSpec) -> Option<BTreeSet<String>> {
+fn ask(plan: &Plan) -> Option<BTreeSet<String>> {
     let mut variables = plan.variables_with(&secrets::look_up(plan).ok()?);
     let words = plan
-        .description()?
+        .system
+        .as_ref()?
         .client
         .as_ref()?
         .command_with(&variables);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use testimony_engine::{Draft, FaultKind, LabKind, PlanError, RunSpec, TargetInfo};
+use testimony_engine::{FaultKind, LabKind, Plan, PlanError, Scenario, TargetInfo};
 use testimony_lab::maelstrom;
 use testimony_systems::{scenario, targets};
 
@@ -13,9 +13,9 @@ use crate::shell::console;
 use crate::shell::failure::Failure;
 
 /// Looks up the draft's target, with its labs, models and faults.
-pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
+pub(crate) fn info(draft: &Scenario) -> Result<TargetInfo, Failure> {
     let name = target_name(draft);
-    match &draft.description() {
+    match &draft.system {
         Some(system) if name == scenario::NAME => Ok(scenario::info_of(system, draft)),
         _ => {
             let mut all = targets().into_iter().chain([maelstrom::info()]);
@@ -25,7 +25,7 @@ pub(crate) fn info(draft: &Draft) -> Result<TargetInfo, Failure> {
     }
 }
 
-pub(crate) fn target_name(draft: &Draft) -> String {
+pub(crate) fn target_name(draft: &Scenario) -> String {
     let usual = match &draft.system {
         Some(_) => scenario::NAME,
         None if scenario_file::runs_a_program(draft) => &maelstrom::info().name,
@@ -39,11 +39,11 @@ pub(crate) fn target_name(draft: &Draft) -> String {
 }
 
 /// Records the program that a third-party target will run, and says if an earlier run had another.
-pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
-    let server = &plan.keys().server;
+pub(crate) fn find_server(plan: &mut Plan) -> Result<(), Failure> {
+    let server = &plan.keys.server;
     // A plan of the virtual lab stores the `PATH` of its first run, so reuse the server that was
     // found then.
-    let keeps_path = plan.virtual_lab().environment.contains_key("PATH");
+    let keeps_path = plan.virtual_lab.environment.contains_key("PATH");
     let recorded = server.ran.as_ref().map(|ran| Path::new(&ran.path));
     let recorded = recorded.filter(|path| keeps_path && path.is_file());
     let chosen = server.program.as_deref().map(Path::new).or(recorded);
@@ -51,12 +51,12 @@ pub(crate) fn find_server(plan: &mut RunSpec) -> Result<(), Failure> {
     let Some(found) = found.map_err(Failure::usage)? else {
         return Ok(());
     };
-    if let Some(earlier) = plan.keys().server.ran.as_ref().filter(|ran| **ran != found) {
+    if let Some(earlier) = plan.keys.server.ran.as_ref().filter(|ran| **ran != found) {
         let earlier = server_line(earlier);
         let found = server_line(&found);
         console::warn(&format!("this plan ran {earlier}, and now runs {found}"));
     }
-    plan.change_keys(|keys| keys.server.ran = Some(found));
+    plan.keys.server.ran = Some(found);
     Ok(())
 }
 
@@ -85,8 +85,8 @@ fn labs_with_fault(kind: FaultKind, info: &TargetInfo) -> Option<String> {
 }
 
 /// Checks `--program` for a simulated run, which starts no server and would otherwise ignore it.
-pub(super) fn refuse_unused_server(plan: &RunSpec) -> Result<(), Failure> {
-    if let Some(path) = plan.keys().server.program.as_ref()
+pub(super) fn refuse_unused_server(plan: &Plan) -> Result<(), Failure> {
+    if let Some(path) = plan.keys.server.program.as_ref()
         && plan.lab_kind().is_simulated()
     {
         testimony_systems::server_program(&plan.target, Some(path.as_ref()))
@@ -96,14 +96,14 @@ pub(super) fn refuse_unused_server(plan: &RunSpec) -> Result<(), Failure> {
 }
 
 /// The plan of an earlier run in real time, moved to the virtual lab.
-pub(crate) fn for_the_virtual_lab(earlier: &RunFolder) -> Result<RunSpec, Failure> {
+pub(crate) fn for_the_virtual_lab(earlier: &RunFolder) -> Result<Plan, Failure> {
     let path = earlier.file("plan.toml");
     let lab = Some(LabKind::Virtual.to_string());
     let draft = scenario_file::over(
         Some(&path),
-        Draft {
+        Scenario {
             lab,
-            ..Draft::default()
+            ..Scenario::default()
         },
     )?;
     let info = info(&draft)?;

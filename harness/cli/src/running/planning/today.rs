@@ -7,7 +7,7 @@ mod tests;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use testimony_engine::{Draft, RunSpec};
+use testimony_engine::{Plan, Scenario};
 
 use super::targets::target_name;
 use crate::files::disk;
@@ -19,7 +19,7 @@ use changes::{ScenarioChanges, UpdatedPlan};
 
 /// A stored plan that starts and calls the system as its scenario now says.
 pub(crate) struct TodaysPlan {
-    pub(crate) plan: RunSpec,
+    pub(crate) plan: Plan,
     /// Sentences that name the keys which differ.
     pub(crate) remarks: Vec<String>,
     /// Why the plan could not be compared with a scenario.
@@ -31,8 +31,8 @@ impl TodaysPlan {
     ///
     /// # Errors
     /// If the plan's own scenario cannot be read, or no longer fits the plan.
-    pub(crate) fn load(stored: &RunSpec, in_use: Option<&Path>) -> Result<Self, Failure> {
-        let origin = stored.keys().origin.as_ref();
+    pub(crate) fn load(stored: &Plan, in_use: Option<&Path>) -> Result<Self, Failure> {
+        let origin = stored.keys.origin.as_ref();
         let own = origin.map(|origin| Path::new(&origin.scenario));
         if let Some(path) = own
             && is_scenario_of(stored, path)?
@@ -59,7 +59,7 @@ impl TodaysPlan {
         Ok(today)
     }
 
-    fn as_stored(stored: &RunSpec) -> Self {
+    fn as_stored(stored: &Plan) -> Self {
         TodaysPlan {
             plan: stored.clone(),
             remarks: Vec::new(),
@@ -68,7 +68,7 @@ impl TodaysPlan {
     }
 
     /// Updates the plan of an earlier run with the edits made to its `scenario` file since.
-    fn from_scenario(stored: &RunSpec, scenario: &Path) -> Result<Self, Failure> {
+    fn from_scenario(stored: &Plan, scenario: &Path) -> Result<Self, Failure> {
         let current_keys = WrittenKeys::parse(&fs::read_to_string(scenario)?);
         match ScenarioChanges::since(stored, &current_keys).apply() {
             Ok(updated) => Ok(TodaysPlan {
@@ -104,7 +104,7 @@ fn describe_differences(updated: &UpdatedPlan, scenario: &Path) -> Vec<String> {
 }
 
 /// The scenarios of the plan's system that lie beside the one in use, or else in this folder.
-fn scenarios_of(plan: &RunSpec, in_use: Option<&Path>) -> Vec<PathBuf> {
+fn scenarios_of(plan: &Plan, in_use: Option<&Path>) -> Vec<PathBuf> {
     let beside = Path::new(".").join(in_use.unwrap_or(Path::new(SCENARIO)));
     let mut found = Vec::new();
     for path in disk::entries(beside.parent().unwrap_or(&beside)) {
@@ -118,13 +118,12 @@ fn scenarios_of(plan: &RunSpec, in_use: Option<&Path>) -> Vec<PathBuf> {
     found
 }
 
-fn is_scenario_of(plan: &RunSpec, path: &Path) -> Result<bool, Failure> {
+fn is_scenario_of(plan: &Plan, path: &Path) -> Result<bool, Failure> {
     if !path.is_file() || is_plan(path) {
         return Ok(false);
     }
-    let (mut draft, _) = as_written(Some(path), Draft::default())?;
-    let name = draft.change_keys(|keys| keys.name.clone())?;
+    let (draft, _) = as_written(Some(path), Scenario::default())?;
     // A scenario may leave its target to the command line.
     let is_open = draft.target.is_none() && draft.system.is_none() && plan.system.is_none();
-    Ok(name == plan.keys().name && (is_open || target_name(&draft) == plan.target))
+    Ok(draft.keys.name == plan.keys.name && (is_open || target_name(&draft) == plan.target))
 }

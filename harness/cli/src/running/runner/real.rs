@@ -1,6 +1,6 @@
 //! Runs a plan on real programs.
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::scenario::secrets::Secrets;
 
 use super::Runner;
@@ -15,7 +15,7 @@ use crate::shell::failure::Failure;
 /// a folder.
 pub(super) fn perform(
     runner: &mut Runner<'_>,
-    mut spec: RunSpec,
+    mut spec: Plan,
     secrets: &Secrets,
     earlier: Option<&RunFolder>,
 ) -> Result<DecidedRun, Failure> {
@@ -48,7 +48,7 @@ pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let mut spec = folder.plan().map_err(Failure::Broken)?;
     // Use the server's recorded path, since the box has another working directory and may have
     // another `PATH`.
-    spec.change_keys(|keys| keys.server.program = keys.server.ran.clone().map(|ran| ran.path));
+    spec.keys.server.program = spec.keys.server.ran.clone().map(|ran| ran.path);
     let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
     let end = secrets::redact(ended, &secrets::look_up(&spec)?)?;
     match end.shortage {

@@ -9,7 +9,7 @@ use std::{env, fs};
 
 use anyhow::Context;
 use testimony_box::{Project, paths};
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::plan::virtual_lab::{Fingerprint, SEARCH_PATHS, Virtual};
 use testimony_engine::scenario::secrets::Secrets;
 
@@ -58,11 +58,11 @@ impl Surroundings {
     ///
     /// In a replay, `earlier_fingerprint` lists the files and programs that `earlier_run` used.
     pub(super) fn find(
-        plan: &RunSpec,
+        plan: &Plan,
         secrets: &Secrets,
         earlier_run: Option<&RunFolder>,
         earlier_fingerprint: Option<&Fingerprint>,
-    ) -> Result<(Self, RunSpec), Failure> {
+    ) -> Result<(Self, Plan), Failure> {
         let mut surroundings = Surroundings {
             secret_values: secrets.values().clone(),
             revealing: secrets::revealing(secrets),
@@ -76,14 +76,14 @@ impl Surroundings {
         let is_built_in_target = plan.system.is_none();
         if is_built_in_target {
             let plan = with_environment_of_target(plan);
-            let server = plan.keys().server.ran.as_ref().map(|ran| ran.path.as_str());
-            let values = plan.virtual_lab().environment.values().map(String::as_str);
+            let server = plan.keys.server.ran.as_ref().map(|ran| ran.path.as_str());
+            let values = plan.virtual_lab.environment.values().map(String::as_str);
             let texts = values.chain(server).chain(taken);
             surroundings.visible_temp_paths = named_temporary_entries(texts);
             return Ok((surroundings, plan));
         }
 
-        let mut settings = plan.virtual_lab().clone();
+        let mut settings = plan.virtual_lab.clone();
         // Only a replay's plan has a folder already: `locate_project` sets it in the first run.
         let is_first_run = settings.folder.is_none();
 
@@ -125,7 +125,7 @@ impl Surroundings {
     fn use_project_or_saved_copy(
         &mut self,
         mut project: Project,
-        plan: &RunSpec,
+        plan: &Plan,
         earlier_run: Option<&RunFolder>,
     ) {
         let saved_copy = earlier_run.and_then(|folder| stand_in(folder.path(), &project));
@@ -260,8 +260,8 @@ fn listed(paths: &BTreeSet<&Path>) -> String {
 
 /// The plan of a built-in target with the variables that it inherits. A third party's server may
 /// need other programs, such as `java`, and so gets the first run's `PATH` too.
-fn with_environment_of_target(plan: &RunSpec) -> RunSpec {
-    let has_server = plan.keys().server.ran.is_some();
+fn with_environment_of_target(plan: &Plan) -> Plan {
+    let has_server = plan.keys.server.ran.is_some();
     let mut names = recorded_names(plan);
     names.extend(has_server.then(|| "PATH".to_owned()));
     if names.is_empty() {
@@ -279,8 +279,8 @@ fn with_environment_of_target(plan: &RunSpec) -> RunSpec {
 
 /// The inherited variables whose values the plan records. Programs get a secret or a variable of
 /// the scenario from the lab instead.
-fn recorded_names(plan: &RunSpec) -> BTreeSet<String> {
-    let mut names = &plan.virtual_lab().inherit - &plan.secret_names();
+fn recorded_names(plan: &Plan) -> BTreeSet<String> {
+    let mut names = &plan.virtual_lab.inherit - &plan.secret_names();
     let variables = plan.variables();
     names.retain(|name| !variables.contains_key(name));
     names
@@ -310,9 +310,9 @@ impl ProjectFile<'_> {
 }
 
 /// The text of the plan that is searched for paths. Those that Testimony has added must not count.
-fn toml_without_generated_paths(plan: &RunSpec) -> String {
+fn toml_without_generated_paths(plan: &Plan) -> String {
     let mut user_plan = plan.with_virtual_lab(|settings| *settings = Virtual::default());
-    user_plan.change_keys(|keys| keys.origin = None);
+    user_plan.keys.origin = None;
     user_plan.to_toml()
 }
 
@@ -328,7 +328,7 @@ fn locate_project(settings: &mut Virtual, plan_text: &str) -> Result<Project, Fa
 }
 
 /// Records the defaults and the inherited variables of a first run. The scenario's variables win.
-fn record_first_run_settings(settings: &mut Virtual, plan: &RunSpec, project: &Project) {
+fn record_first_run_settings(settings: &mut Virtual, plan: &Plan, project: &Project) {
     let searches_output = plan.searches_node_output() || plan.searches_workload_output();
     settings.switch_on_for_first_run(searches_output);
 

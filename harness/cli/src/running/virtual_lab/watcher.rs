@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use testimony_box::{Caller, paths};
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{Phase, RunSpec};
+use testimony_engine::{Phase, Plan};
 
 use crate::files::tail::Tail;
 use crate::running::labs::session;
@@ -43,7 +43,7 @@ pub(super) struct Watcher<'a> {
 }
 
 impl<'a> Watcher<'a> {
-    pub(super) fn new(plan: &RunSpec, folder: &'a Path, secrets: &'a Secrets) -> Self {
+    pub(super) fn new(plan: &Plan, folder: &'a Path, secrets: &'a Secrets) -> Self {
         interrupts::listen(OnSecondInterrupt::Count);
         let length = plan.warm_up + plan.time;
         Watcher {

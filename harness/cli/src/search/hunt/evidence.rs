@@ -7,7 +7,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use anyhow::anyhow;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::hunt::{Length, LogKinds};
 use testimony_engine::plan::KnownFinding;
 use testimony_report::{RunOutcome, Violation};
@@ -56,14 +56,14 @@ pub(super) fn kind_of_regression(setup: &HuntSetup<'_>, red: &RunResult) -> Opti
     let plan = RunFolder::open(red.folder()?.as_ref()).ok()?.plan().ok()?;
     Some(RunKind {
         length: setup.hunt.has_lengths().then_some(Length::Long),
-        has_breakpoints: !plan.virtual_lab().breakpoints().is_empty(),
-        has_large_values: plan.keys().value_size > Some(0),
+        has_breakpoints: !plan.virtual_lab.breakpoints().is_empty(),
+        has_large_values: plan.keys.value_size > Some(0),
         is_in_real_time: setup.lab.row().repeatable && !plan.lab_kind().row().repeatable,
     })
 }
 
 /// The settings by which runs are compared, and which an entry of `hunt.known` may require.
-fn compared_settings(setup: &HuntSetup<'_>, plan: &RunSpec) -> BTreeMap<String, String> {
+fn compared_settings(setup: &HuntSetup<'_>, plan: &Plan) -> BTreeMap<String, String> {
     let mut all = setup.hunt.settings_in(plan);
     // Drop the settings that the base plan lacks. They only follow from a workload, as an isolation
     // level does.
@@ -141,7 +141,7 @@ fn covers(
 
 /// Calls `take` with each line that a node of the run has logged. Secrets are already removed from
 /// the files.
-fn read_logs(run: &RunResult, plan: &RunSpec, take: &mut dyn FnMut(&str)) -> io::Result<()> {
+fn read_logs(run: &RunResult, plan: &Plan, take: &mut dyn FnMut(&str)) -> io::Result<()> {
     for line in &run.log {
         take(line);
     }

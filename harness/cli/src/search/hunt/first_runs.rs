@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use testimony_engine::hunt::pace_in;
-use testimony_engine::{CodeSample, Draft, span};
+use testimony_engine::{CodeSample, Scenario, span};
 use testimony_report::RunOutcome;
 
 use super::cost::CostMeter;
@@ -324,7 +324,7 @@ impl Hunter {
         &mut self,
         setup: &HuntSetup<'_>,
         runner: &HuntRuns<'_, '_>,
-        draft: &Draft,
+        draft: &Scenario,
         purpose: FirstRun,
     ) -> Result<Option<RunResult>, Failure> {
         if self.should_stop_searching(setup.options) || runner.is_past_deadline() {
@@ -393,7 +393,7 @@ fn lower_rate_if_slow(setup: &mut HuntSetup<'_>, run: &RunResult) {
 
 /// How long a run gave the cluster to replace its leader. `None` if the run is unfinished, or none
 /// of its faults has ended.
-fn completed_wait(draft: &Draft, run: &RunResult) -> Option<NoFailover> {
+fn completed_wait(draft: &Scenario, run: &RunResult) -> Option<NoFailover> {
     if run.summary.all_injections().healed == 0 || run.is_unfinished {
         return None;
     }
@@ -414,7 +414,7 @@ fn report_unusable_lab(setup: &HuntSetup<'_>, runner: &HuntRuns<'_, '_>, run: Ru
 }
 
 /// Whether a first run has to be skipped, to leave enough time for the seeds.
-fn would_delay_seeds(runner: &HuntRuns<'_, '_>, draft: &Draft, purpose: FirstRun) -> bool {
+fn would_delay_seeds(runner: &HuntRuns<'_, '_>, draft: &Scenario, purpose: FirstRun) -> bool {
     match purpose {
         FirstRun::WithoutFaults => false,
         FirstRun::RealTime => runner.is_time_for_seeds(draft.time.unwrap_or_default()),

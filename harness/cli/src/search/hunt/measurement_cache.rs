@@ -110,7 +110,7 @@ impl MeasurementCache {
 fn program_hash(run: &RunResult) -> Option<u64> {
     let folder = RunFolder::open(Path::new(run.folder()?)).ok()?;
     let plan = folder.plan().ok()?;
-    let ran = plan.virtual_lab().ran.as_ref()?;
+    let ran = plan.virtual_lab.ran.as_ref()?;
 
     let mut text = format!("{}\n{}\n", ran.kernel, ran.processor);
     for (path, hash) in &ran.files {

@@ -2,7 +2,7 @@
 
 use testimony_engine::finding::PATIENCE;
 use testimony_engine::proof::Proof;
-use testimony_engine::{Draft, RunSpec};
+use testimony_engine::{Plan, Scenario};
 use testimony_report::RunOutcome;
 
 use super::evidence;
@@ -31,7 +31,7 @@ impl HuntRuns<'_, '_> {
     pub(super) fn repeat_until_settled(
         &self,
         setup: &HuntSetup<'_>,
-        scenario: &Draft,
+        scenario: &Scenario,
         mut original: RunResult,
     ) -> Result<RunResult, Failure> {
         // A run's evidence ("proofs") says which of the conditions for a pass it has met.
@@ -102,7 +102,7 @@ impl HuntRuns<'_, '_> {
     fn repeat(
         &self,
         setup: &HuntSetup<'_>,
-        draft: &Draft,
+        draft: &Scenario,
         original: &RunResult,
         repeat: Repeat,
     ) -> Result<Option<RunResult>, Failure> {
@@ -127,9 +127,9 @@ impl HuntRuns<'_, '_> {
     fn find_real_time_lab(
         &self,
         setup: &HuntSetup<'_>,
-        draft: &Draft,
+        draft: &Scenario,
         seed: u64,
-    ) -> Option<(&RealTimeLab<'_>, RunSpec)> {
+    ) -> Option<(&RealTimeLab<'_>, Plan)> {
         let labs = self.real_time.all(&setup.hunt);
         let same_plans = labs.iter().filter_map(|lab| {
             let mut draft = draft.clone();
@@ -189,25 +189,22 @@ fn announce_repeat(run: &RunResult) {
 
 /// The plan for repeating a run. It names the condition for a pass (proof) that the earlier run
 /// missed, so that missing it again is a finding, also in a replay, a shrunk plan or a regression.
-fn plan_of_repeat(mut plan: RunSpec, repeat: Repeat) -> RunSpec {
+fn plan_of_repeat(mut plan: Plan, repeat: Repeat) -> Plan {
     let Some(proof) = repeat.accuses else {
         return plan;
     };
-    plan.change_keys(|keys| {
-        keys.findings.recurred.push(proof);
-        // Raise the limit of events: a protocol that only sends much then finishes, and an endless
-        // loop still does not.
-        if let (Proof::Recording, Some(events)) = (proof, &mut keys.sim.events) {
-            *events = events.saturating_mul(MORE_EVENTS);
-        }
-    });
+    plan.keys.findings.recurred.push(proof);
+    // Raise the limit of events: a protocol that only sends much then finishes, and an endless
+    // loop still does not.
+    if let (Proof::Recording, Some(events)) = (proof, &mut plan.keys.sim.events) {
+        *events = events.saturating_mul(MORE_EVENTS);
+    }
     if proof != Proof::Keys {
         return plan;
     }
     // A key that could not be read may only be slow to recover, so the final reads wait as long as
     // for an unresponsive node.
-    let mut patient = plan.clone().into_plan();
-    let patience = plan.keys().findings.patience.unwrap_or(PATIENCE);
-    patient.final_reads = patient.final_reads.max(patience);
-    RunSpec::try_from(patient).unwrap_or(plan)
+    let patience = plan.keys.findings.patience.unwrap_or(PATIENCE);
+    plan.final_reads = plan.final_reads.max(patience);
+    plan
 }

@@ -11,7 +11,7 @@ use crate::campaign::subject::Variety;
 use crate::judge::decided_run::proofs::Proofs;
 use crate::shell::interrupts;
 use anyhow::anyhow;
-use testimony_engine::{Draft, FaultKind, RunSpec};
+use testimony_engine::{FaultKind, Plan, Scenario};
 use testimony_report::RunOutcome;
 
 use super::evidence;
@@ -199,7 +199,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        draft: &Draft,
+        draft: &Scenario,
     ) -> Result<RunResult, Failure> {
         let mut draft = draft.clone();
         let mut run = self.attempt(setup, id, &mut draft)?;
@@ -235,7 +235,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        draft: &mut Draft,
+        draft: &mut Scenario,
     ) -> Result<RunResult, Failure> {
         let mut run = match plan_without(setup, draft.clone(), &self.dropped()) {
             Ok(plan) => self.run(setup, id, self.with_race_search(setup, id, plan))?,
@@ -282,9 +282,9 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     fn repeat_without_power_losses(
         &self,
         setup: &HuntSetup<'_>,
-        draft: &Draft,
+        draft: &Scenario,
         run: &mut RunResult,
-    ) -> Result<Option<Draft>, Failure> {
+    ) -> Result<Option<Scenario>, Failure> {
         let has_worked = run.summary.all_injections().verified > 0;
         let is_suspect = !run.refused_calls.is_empty() && run.is_open() && !has_worked;
         if !is_suspect || run.is_interrupted || setup.options.variety == Variety::Seeds {
@@ -317,7 +317,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
     }
 
     /// Lets a plan of the virtual lab take the hunt's sample, or gives it breakpoints from that.
-    fn with_race_search(&self, setup: &HuntSetup<'_>, id: RunId, plan: RunSpec) -> RunSpec {
+    fn with_race_search(&self, setup: &HuntSetup<'_>, id: RunId, plan: Plan) -> Plan {
         if id.first_run == Some(FirstRun::Sample) {
             return races::sampling(&plan, setup.sample_steps(), setup.sample_time());
         }
@@ -351,7 +351,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        plan: RunSpec,
+        plan: Plan,
     ) -> Result<RunResult, Failure> {
         if setup.lab.is_simulated() {
             let HuntOptions {
@@ -373,17 +373,17 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        mut plan: RunSpec,
+        mut plan: Plan,
     ) -> Result<RunResult, Failure> {
         let stop_request = || self.stop_request(setup, id);
         // A system that needs all of its nodes would stand still for seconds in every run.
-        let is_drawn = setup.usual.keys().findings.take_away.is_none();
+        let is_drawn = setup.usual.keys.findings.take_away.is_none();
         if is_drawn && *self.futile_take_aways() >= Some(FUTILE_TAKE_AWAYS) {
-            plan.change_keys(|keys| keys.findings.take_away = None);
+            plan.keys.findings.take_away = None;
         }
 
-        let own_size = setup.usual.keys().value_size;
-        if plan.keys().value_size != own_size && !self.trials().has(TrialKind::RefusedValue) {
+        let own_size = setup.usual.keys.value_size;
+        if plan.keys.value_size != own_size && !self.trials().has(TrialKind::RefusedValue) {
             let run = self
                 .workers
                 .perform_until(id, plan.clone(), &stop_request)?;
@@ -395,7 +395,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             }
             self.record_uncounted_run(TrialKind::RefusedValue, &run);
         }
-        plan.change_keys(|keys| keys.value_size = own_size);
+        plan.keys.value_size = own_size;
         self.workers.perform_until(id, plan, &stop_request)
     }
 
@@ -403,7 +403,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         let has_tried = run
             .plan
             .as_ref()
-            .is_some_and(|plan| plan.keys().findings.take_away.is_some());
+            .is_some_and(|plan| plan.keys.findings.take_away.is_some());
         if run.has_judged_majorities {
             *self.futile_take_aways() = None;
         } else if has_tried
@@ -475,17 +475,15 @@ fn mark_if_cut_short(run: &mut RunResult, is_out_of_time: bool) {
 /// The plan of a draft, without the planned faults of the `dropped` kinds.
 fn plan_without(
     setup: &HuntSetup<'_>,
-    draft: Draft,
+    draft: Scenario,
     dropped: &BTreeSet<FaultKind>,
-) -> Result<RunSpec, Failure> {
-    let plan = setup.plan(draft)?;
+) -> Result<Plan, Failure> {
+    let mut plan = setup.plan(draft)?;
     if dropped.is_empty() || plan.injections.is_empty() {
         return Ok(plan);
     }
-    let mut plan = plan.into_plan();
     plan.injections
         .retain(|fault| !dropped.contains(&fault.kind));
-    let plan = RunSpec::try_from(plan)?;
     if plan.fault_kinds().next().is_none() {
         let why = anyhow!("none of its faults can take effect on this server");
         return Err(Failure::Broken(why));

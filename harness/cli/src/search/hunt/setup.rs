@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use testimony_engine::hunt::{Debt, Hunt, Promises};
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, FaultKind, LabKind, NodeSource, PlanError, RunSpec, TargetInfo};
+use testimony_engine::{FaultKind, LabKind, NodeSource, Plan, PlanError, Scenario, TargetInfo};
 use testimony_sim::Simulator;
 use xxhash_rust::xxh64::xxh64;
 
@@ -81,7 +81,7 @@ pub(crate) struct HuntSetup<'a> {
     pub(crate) lab: LabKind,
     pub(crate) hunt: Hunt,
     /// The scenario's base plan, before the hunt randomizes anything.
-    pub(crate) usual: RunSpec,
+    pub(crate) usual: Plan,
     /// The settings that a hunt might vary, with their values in the base plan.
     pub(super) usual_settings: BTreeMap<String, String>,
     /// The first seed, if the command line or the scenario gives one.
@@ -96,7 +96,7 @@ pub(crate) struct HuntSetup<'a> {
     /// The command that goes on after a pass. The hunt adds the seed at which it has stopped.
     pub(crate) follow_up_command: Option<NextStep>,
     unused_keys: Vec<String>,
-    draft: Draft,
+    draft: Scenario,
 }
 
 impl<'a> HuntOptions<'a> {
@@ -116,7 +116,7 @@ impl<'a> HuntSetup<'a> {
     pub(crate) fn new(
         options: HuntOptions<'a>,
         scenario_path: Option<PathBuf>,
-        mut draft: Draft,
+        mut draft: Scenario,
         mut target: TargetInfo,
         setting_choices: Choices,
     ) -> Result<Self, Failure> {
@@ -210,7 +210,7 @@ impl<'a> HuntSetup<'a> {
 
     /// The scenario's file name, if it describes a system and gives that no name.
     pub(super) fn unnamed_scenario(&self) -> Option<String> {
-        if self.usual.system.is_none() || self.usual.keys().name.is_some() {
+        if self.usual.system.is_none() || self.usual.keys.name.is_some() {
             return None;
         }
         Some(self.scenario.as_ref()?.file_name()?.display().to_string())
@@ -272,10 +272,10 @@ impl<'a> HuntSetup<'a> {
     }
 
     /// The draft of the plan for one seed.
-    pub(crate) fn draft(&self, seed: u64) -> Result<Draft, PlanError> {
+    pub(crate) fn draft(&self, seed: u64) -> Result<Scenario, PlanError> {
         match self.options.variety {
             Variety::Drawn => self.hunt.draft(seed),
-            Variety::Seeds => Ok(Draft {
+            Variety::Seeds => Ok(Scenario {
                 seed: Some(seed),
                 ..self.draft.clone()
             }),
@@ -283,28 +283,24 @@ impl<'a> HuntSetup<'a> {
     }
 
     /// The plan of one of the hunt's drafts.
-    pub(crate) fn plan(&self, draft: Draft) -> Result<RunSpec, Failure> {
+    pub(crate) fn plan(&self, draft: Scenario) -> Result<Plan, Failure> {
         let plan = planning::resolved(draft, self.hunt.target(), self.scenario.as_deref())?;
-        let mut spec = planning::overridden(plan, self.options.overrides)?;
+        let mut plan = planning::overridden(plan, self.options.overrides)?;
         if !self.lab.is_simulated() {
-            return Ok(spec);
+            return Ok(plan);
         }
 
         // Whether a protocol relies on its clocks may depend on the settings that were drawn.
-        let declared = self.options.simulator.guarantees(&spec);
+        let declared = self.options.simulator.guarantees(&plan);
         if declared.relies_on_clocks() && !self.names_clock_skew() {
-            let mut plan = spec.into_plan();
             plan.injections
                 .retain(|fault| fault.kind != FaultKind::ClockSkew);
-            spec = RunSpec::try_from(plan)?;
         }
 
-        let events = Hunt::events_max(&spec);
-        spec.change_keys(|keys| {
-            keys.sim.audit &= !self.options.no_audit;
-            keys.sim.events.get_or_insert(events);
-        });
-        Ok(spec)
+        let events = Hunt::events_max(&plan);
+        plan.keys.sim.audit &= !self.options.no_audit;
+        plan.keys.sim.events.get_or_insert(events);
+        Ok(plan)
     }
 
     /// Whether the scenario itself asks for wrong clocks.

@@ -21,7 +21,7 @@ const HITS_MAX: u64 = 40;
 /// The candidate plan without any breakpoint, if the run has some. A hunt gives them to all its
 /// runs, and most findings need none.
 pub(super) fn without_any(run: &DecidedRun) -> Option<(CutKind, Plan)> {
-    if run.plan().virtual_lab().breakpoints().is_empty() {
+    if run.plan().virtual_lab.breakpoints().is_empty() {
         return None;
     }
     Some(with_only(run, Vec::new()))
@@ -30,7 +30,7 @@ pub(super) fn without_any(run: &DecidedRun) -> Option<(CutKind, Plan)> {
 /// Candidate plans without any breakpoint, with one that was hit shortly before the finding, and
 /// with a part of them.
 pub(super) fn cuts(run: &DecidedRun) -> Vec<(CutKind, Plan)> {
-    let all = run.plan().virtual_lab().breakpoints();
+    let all = run.plan().virtual_lab.breakpoints();
     let report = run.report();
     let holds = report.holds_before_finding();
     let mut parts = vec![Vec::new()];
@@ -59,7 +59,7 @@ pub(super) fn cuts(run: &DecidedRun) -> Vec<(CutKind, Plan)> {
 
 fn with_only(run: &DecidedRun, breakpoints: Vec<CodeAddress>) -> (CutKind, Plan) {
     let plan = with_breakpoints(run.plan(), breakpoints);
-    (CutKind::Breakpoints, plan.into_plan())
+    (CutKind::Breakpoints, plan)
 }
 
 /// The breakpoints of the last holds, the latest first.
@@ -79,7 +79,7 @@ fn last_breakpoints(holds: &[ThreadHold]) -> Vec<CodeAddress> {
 /// a call. If one hold alone shows the finding, it is inside the race's window.
 pub(super) fn single_holds(run: &DecidedRun) -> Vec<(CutKind, Plan)> {
     let holds = run.report().holds_before_finding().len() as u64;
-    if holds < 2 || run.plan().virtual_lab().hit.is_some() {
+    if holds < 2 || run.plan().virtual_lab.hit.is_some() {
         return Vec::new();
     }
     // About half of a breakpoint's first hits hold their thread.
@@ -88,5 +88,5 @@ pub(super) fn single_holds(run: &DecidedRun) -> Vec<(CutKind, Plan)> {
         let plan = run.plan();
         plan.with_virtual_lab(|settings| settings.hit = Some(hit))
     };
-    Vec::from_iter(hits.map(|hit| (CutKind::Holds, with_hit(hit).into_plan())))
+    Vec::from_iter(hits.map(|hit| (CutKind::Holds, with_hit(hit))))
 }

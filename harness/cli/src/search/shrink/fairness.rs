@@ -3,9 +3,9 @@
 //! Each candidate plan is checked twice. Before its run, it must demand no more of the system than
 //! the original did. After its run, it must meet every other condition for a pass.
 
+use testimony_engine::Plan;
 use testimony_engine::finding::{Finding, FindingKind, Symptom};
 use testimony_engine::plan::Until;
-use testimony_engine::{Plan, RunSpec};
 
 use crate::judge::decided_run::proofs::Proofs;
 
@@ -21,19 +21,19 @@ enum Requirement {
 /// The plan that is being shrunk.
 #[derive(Clone)]
 pub(super) struct Original {
-    plan: RunSpec,
+    plan: Plan,
     /// The requirement that the original run's finding violates, if any.
     violated: Option<Requirement>,
 }
 
 impl Original {
-    pub(super) fn new(plan: &RunSpec, finding: Option<&Finding>) -> Self {
+    pub(super) fn new(plan: &Plan, finding: Option<&Finding>) -> Self {
         let stall = finding.filter(|finding| finding.kind == FindingKind::Stall);
         let violated = match stall.map(Finding::symptom) {
             Some(Some(Symptom::LowAvailability)) => Some(Requirement::Availability),
             Some(Some(Symptom::NoProgress)) => Some(Requirement::Progress),
             Some(None | Some(Symptom::SlowRecovery | Symptom::IdleWorkload))
-                if plan.keys().require_recovery.is_some() =>
+                if plan.keys.require_recovery.is_some() =>
             {
                 Some(Requirement::Recovery)
             }
@@ -48,9 +48,9 @@ impl Original {
     /// Prepares a candidate plan: marks it as shrunk, and drops the requirements, such as
     /// availability, that make no sense under its smaller load. `None` if the finding depends on
     /// such a requirement.
-    pub(super) fn fit(&self, smaller: &Plan) -> Option<RunSpec> {
-        let mut fitted = RunSpec::try_from(smaller).ok()?;
-        fitted.change_keys(|keys| keys.shrunk = true);
+    pub(super) fn fit(&self, smaller: &Plan) -> Option<Plan> {
+        let mut fitted = smaller.clone();
+        fitted.keys.shrunk = true;
         for requirement in [
             Requirement::Availability,
             Requirement::Progress,
@@ -64,7 +64,7 @@ impl Original {
             } else if !applies || smaller.script.is_some() {
                 // Also drop the requirement if the calls are scripted, since the probe calls after
                 // them are not the original load either.
-                fitted = without(requirement, fitted)?;
+                fitted = without(requirement, fitted);
             }
         }
         Some(fitted)
@@ -89,26 +89,23 @@ impl Original {
     }
 }
 
-fn without(requirement: Requirement, mut plan: RunSpec) -> Option<RunSpec> {
+fn without(requirement: Requirement, mut plan: Plan) -> Plan {
     match requirement {
-        Requirement::Availability => plan.change_keys(|keys| keys.require_availability = None),
-        Requirement::Progress => plan.change_keys(|keys| {
-            keys.require_progress = None;
-            if let Some(tempo) = &mut keys.tempo {
+        Requirement::Availability => plan.keys.require_availability = None,
+        Requirement::Progress => {
+            plan.keys.require_progress = None;
+            if let Some(tempo) = &mut plan.keys.tempo {
                 tempo.until.retain(|_, until| *until != Until::Progress);
             }
-        }),
+        }
         Requirement::Recovery => {
             // Drop the requirement, but keep waiting for recovery at least as long as it allowed.
-            if let Some(limit) = plan.keys().require_recovery {
-                plan.change_keys(|keys| keys.require_recovery = None);
-                let mut patient = plan.into_plan();
-                patient.recovery = patient.recovery.max(limit);
-                return RunSpec::try_from(patient).ok();
+            if let Some(limit) = plan.keys.require_recovery.take() {
+                plan.recovery = plan.recovery.max(limit);
             }
         }
     }
-    Some(plan)
+    plan
 }
 
 /// Whether a fixed system could pass a smaller plan: its run met every other condition for a pass,
@@ -123,18 +120,18 @@ pub(super) fn could_pass(proofs: &Proofs, has_unlisted_probes: bool) -> bool {
 mod tests {
     use std::time::Duration;
 
-    use testimony_engine::{Draft, Nanos, Script};
+    use testimony_engine::{Nanos, Scenario, Script};
 
     use super::*;
     use crate::running::planning;
 
-    fn demanding() -> RunSpec {
+    fn demanding() -> Plan {
         let scenario = "seed = 1
             lab = 'sim'
             require_availability = 0.5
             require_progress = '3s'
             require_recovery = '40s'";
-        let draft = Draft::from_toml(scenario).unwrap();
+        let draft = Scenario::from_toml(scenario).unwrap();
         let info = planning::targets::info(&draft).unwrap();
         planning::resolved(draft, &info, None).unwrap()
     }
@@ -153,7 +150,7 @@ mod tests {
         let original = Original::new(&demanding(), None);
         let fitted = smaller_plans(&demanding()).map(|plan| original.fit(&plan).unwrap());
         let requirements = fitted.each_ref().map(|plan| {
-            let keys = plan.keys();
+            let keys = &plan.keys;
             assert!(keys.shrunk);
             [
                 keys.require_availability.is_some(),

@@ -9,8 +9,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use testimony_engine::shrink::{CutKind, likely_cuts_with_kinds, with_only_injections};
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::Plan;
+use testimony_engine::shrink::{CutKind, likely_cuts, with_only_injections};
 
 use super::symptom::Symptom;
 use super::tries::Tries;
@@ -154,7 +154,7 @@ fn shrink_in_virtual_time(tries: &mut Tries<'_>) -> Result<String, Failure> {
     // If every interleaving shows the finding, a second try of a plan would only repeat the first.
     let (first_round, further_rounds) = VIRTUAL_ROUNDS.split_at(1);
     shrink_coarsely(tries, first_round)?;
-    let has_breakpoints = !tries.best.plan().virtual_lab().breakpoints().is_empty();
+    let has_breakpoints = !tries.best.plan().virtual_lab.breakpoints().is_empty();
     let always_shows = !has_breakpoints && tries.rate(HITS, HITS)?.hits == HITS;
     if !always_shows {
         shrink_coarsely(tries, further_rounds)?;
@@ -186,7 +186,7 @@ fn try_named_faults(tries: &mut Tries<'_>) -> Result<(), Failure> {
         plans.extend(held_calls::cuts(tries.best.plan()).into_iter().next());
     }
 
-    let listed = with_strikes(&RunSpec::try_from(until_finding(tries))?, log);
+    let listed = with_strikes(&until_finding(tries), log);
     plans.extend(with_only_injections(&listed, &named).map(|plan| (CutKind::Injections, plan)));
     tries.try_candidates(&plans, 1)?;
     Ok(())
@@ -242,14 +242,14 @@ fn shrink_coarsely(tries: &mut Tries<'_>, rounds: &[u64]) -> Result<(), Failure>
 fn coarse_cuts(tries: &Tries<'_>) -> Result<Vec<(CutKind, Plan)>, Failure> {
     let best = tries.best.plan();
     let brief = until_finding(tries);
-    let listed = with_strikes(&RunSpec::try_from(&brief)?, tries.best.strike_log.as_ref());
+    let listed = with_strikes(&brief, tries.best.strike_log.as_ref());
 
     let mut cuts = breakpoints::cuts(&tries.best);
     cuts.extend(held_calls::cuts(best));
     cuts.extend(
         without_failed_faults(&listed, &tries.best).map(|plan| (CutKind::Injections, plan)),
     );
-    cuts.extend(likely_cuts_with_kinds(&listed));
+    cuts.extend(likely_cuts(&listed));
     cuts.extend((listed != brief).then_some((CutKind::Triggers, listed)));
     cuts.extend((brief.time + best.call_timeout < best.time).then_some((CutKind::Time, brief)));
     Ok(cuts)

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use testimony_engine::finding::FindingKind;
 use testimony_engine::shrink::{FOLLOWED, excerpt, with_only_injections};
-use testimony_engine::{Chance, Plan, RunSpec};
+use testimony_engine::{Chance, Plan};
 use testimony_history::Event;
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
@@ -61,7 +61,7 @@ pub(super) fn run(options: &ShrinkOptions, red_run: &RunFolder) -> Result<Shrunk
     let mut trials = SimulatedTrials::new(options, Symptom::of(&original)?, &size_before);
     let mut likely_subsets = guesses(report.counterexample(), events);
     let start = trials.find_start(&original, &with_listed_faults, events, &mut likely_subsets);
-    let shrunk = RunSpec::try_from(trials.minimize(start, &likely_subsets))?;
+    let shrunk = trials.minimize(start, &likely_subsets);
 
     let summary = trials.summarize(&size_before, &shrunk, Caller::of(original.plan()));
     conclude(options, red_run, &shrunk, summary)
@@ -131,7 +131,7 @@ impl<'a> SimulatedTrials<'a> {
     }
 
     /// Says how much smaller the `shrunk` plan is, and how many tries that took.
-    fn summarize(&self, size_before: &Size, shrunk: &RunSpec, caller: Caller) -> ShrinkSummary {
+    fn summarize(&self, size_before: &Size, shrunk: &Plan, caller: Caller) -> ShrinkSummary {
         let size_after = Size::of(&self.pinned(shrunk));
         let finding = &self.symptom.signature;
         ShrinkSummary::new(finding, size_before, &size_after, &self.allowance, caller)
@@ -175,7 +175,7 @@ impl<'a> SimulatedTrials<'a> {
     }
 
     /// Simulates the plan, and replaces its triggers by the faults that they injected.
-    fn pinned(&self, plan: &RunSpec) -> Plan {
+    fn pinned(&self, plan: &Plan) -> Plan {
         let run = self.simulator.run(plan, SimOptions::default()).ok();
         with_strikes(plan, run.and_then(|run| run.strikes).as_ref())
     }
@@ -198,7 +198,7 @@ impl<'a> SimulatedTrials<'a> {
                 ..plan.clone()
             };
             let plan = self.symptom.original.fit(&plan)?;
-            self.try_once(&plan, what).map(|_| plan.into_plan())
+            self.try_once(&plan, what).map(|_| plan)
         });
         if let Some(shown) = &shown {
             self.allowance.note_gain();
@@ -209,7 +209,7 @@ impl<'a> SimulatedTrials<'a> {
     }
 
     /// Simulates the plan once, and returns the run if it shows the finding.
-    fn try_once(&mut self, plan: &RunSpec, step: &'static str) -> Option<SimRun> {
+    fn try_once(&mut self, plan: &Plan, step: &'static str) -> Option<SimRun> {
         if !self.allowance.take() {
             return None;
         }

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use testimony_engine::{Plan, RunSpec};
+use testimony_engine::Plan;
 
 use super::allowance::ShrinkBudget;
 use super::fairness;
@@ -154,7 +154,7 @@ impl<'a> Tries<'a> {
     /// Returns the first run that shows the finding, and deletes any that were made beside it.
     fn run_until_first_hit(
         &mut self,
-        plans: impl Iterator<Item = RunSpec> + Send,
+        plans: impl Iterator<Item = Plan> + Send,
     ) -> Result<Option<Hit>, Failure> {
         let mut hits = self.run(plans, 1)?.into_iter();
         let first = hits.next();
@@ -216,7 +216,7 @@ impl<'a> Tries<'a> {
     /// budget is spent. Returns the runs that did (the hits), in the order of their plans.
     fn run(
         &mut self,
-        plans: impl Iterator<Item = RunSpec> + Send,
+        plans: impl Iterator<Item = Plan> + Send,
         hits_wanted: usize,
     ) -> Result<Vec<Hit>, Failure> {
         // Stop early enough to leave time for confirming the final result.
@@ -268,7 +268,7 @@ impl Cutoff {
 }
 
 /// Runs plans from the batch and stores their results there, until the batch is over.
-fn work_on_batch<P: Iterator<Item = (usize, RunSpec)>>(
+fn work_on_batch<P: Iterator<Item = (usize, Plan)>>(
     batch: &Mutex<Batch<'_, P>>,
     workers: &Workers<'_>,
     symptom: &Symptom,
@@ -319,16 +319,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 struct SmallerPlan<'a> {
     index: usize,
     label: &'a str,
-    plan: RunSpec,
+    plan: Plan,
 }
 
 /// Yields `plan` under `count` interleavings. Its own comes first, because that repeats the run up
 /// to the first change.
-fn vary_interleaving(
-    plan: &RunSpec,
-    first_unused: u64,
-    count: u64,
-) -> impl Iterator<Item = RunSpec> {
+fn vary_interleaving(plan: &Plan, first_unused: u64, count: u64) -> impl Iterator<Item = Plan> {
     (0..count).map(move |attempt| match attempt {
         0 => plan.clone(),
         _ => interleaved(plan, first_unused + attempt),
@@ -336,7 +332,7 @@ fn vary_interleaving(
 }
 
 /// How many runs of `plan` to make at once: as `--jobs` says, or as the cores allow.
-fn parallel_run_count(options: &ShrinkOptions, plan: &RunSpec) -> usize {
+fn parallel_run_count(options: &ShrinkOptions, plan: &Plan) -> usize {
     if let Some(jobs) = options.jobs {
         return usize::from(jobs);
     }
@@ -377,7 +373,7 @@ fn try_plan(
     workers: &Workers<'_>,
     symptom: &Symptom,
     place: usize,
-    plan: &RunSpec,
+    plan: &Plan,
     stop_request: &dyn Fn() -> StopRequest,
 ) -> Result<Option<Hit>, Failure> {
     let watch = Stopwatch::start();

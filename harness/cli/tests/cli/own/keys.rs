@@ -3,7 +3,7 @@
 use std::os::unix::fs::PermissionsExt;
 
 use testimony_engine::scenario::Setup;
-use testimony_engine::{Draft, Plan};
+use testimony_engine::{Plan, Scenario};
 
 use crate::program::{file, typed};
 
@@ -12,7 +12,9 @@ const PAGE: &str = include_str!("../../../../../docs/reference/scenario-keys.md"
 /// The keys that the error about an unknown one lists; none if `table` is no table of fixed keys.
 fn keys_of(table: &str) -> Vec<String> {
     let text = format!("{table}no-such-key = 1");
-    let error = Draft::from_toml(&text).err().map(|error| error.to_string());
+    let error = Scenario::from_toml(&text)
+        .err()
+        .map(|error| error.to_string());
     let error = error.unwrap_or_default();
     let (_, expected) = error
         .split_once("field `no-such-key`, expected")
@@ -86,7 +88,7 @@ fn the_manual_lists_every_key() {
 #[test]
 fn writing_a_default_from_the_manual_changes_no_plan() {
     let plan = |text: &str| {
-        let draft = Draft::from_toml(&format!("seed = 1\n{text}")).expect(text);
+        let draft = Scenario::from_toml(&format!("seed = 1\n{text}")).expect(text);
         Plan::resolve(draft, &testimony_systems::bundled::raft::info()).expect(text)
     };
     let mut compared = 0;
@@ -138,13 +140,13 @@ fn an_error_in_a_long_line_shows_only_its_surroundings() {
         format!("bug = '{long}' oops {long}"),
         format!("nodes = 'oops{long}'"),
     ] {
-        let error = Draft::from_toml(&line).unwrap_err().to_string();
+        let error = Scenario::from_toml(&line).unwrap_err().to_string();
         assert!(
             error.contains("oops") && error.chars().count() < 1_500,
             "{error}"
         );
     }
-    let error = Draft::from_toml("secrets = ['KEY']\n[variables]\nKEY = sesame").unwrap_err();
+    let error = Scenario::from_toml("secrets = ['KEY']\n[variables]\nKEY = sesame").unwrap_err();
     assert!(!error.to_string().contains("sesame"), "{error}");
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::{Injection, Injections, Obstacle, State};
 use crate::fault::Unresolved;
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::recording::stretch::Stretch;
 use crate::recording::summary::Trouble;
 use crate::units::nanos::Nanos;
@@ -45,8 +45,8 @@ pub(in crate::conductor) struct NextStart {
 impl Lag {
     /// The schedule's clock for a simulation whose plan lets late faults postpone the schedule.
     /// `None` for any other plan.
-    pub(super) fn of_simulation(plan: &RunSpec) -> Option<Lag> {
-        let stretches = plan.keys().sim.stretch && plan.lab_kind().is_simulated();
+    pub(super) fn of_simulation(plan: &Plan) -> Option<Lag> {
+        let stretches = plan.keys.sim.stretch && plan.lab_kind().is_simulated();
         stretches.then(|| Lag::new(&Stretch::new(plan, Duration::ZERO), false))
     }
 

@@ -15,7 +15,7 @@ use crate::fault::action::Action;
 use crate::fault::{Fault, FaultKind, PlannedInjection, Selector, Turn};
 use crate::finding::Restarts;
 use crate::labs::Capability;
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::recording::summary::{InjectionTrouble, Trouble};
 use crate::trigger::{ArmedTriggers, Calm, ChosenStrike, NodeEvent, Spacing, StrikeLog};
 use crate::units::nanos::Nanos;
@@ -70,8 +70,8 @@ struct HeldCall {
 }
 
 impl Strikes {
-    pub(super) fn new(plan: &RunSpec) -> Self {
-        let triggers = &plan.keys().triggers;
+    pub(super) fn new(plan: &Plan) -> Self {
+        let triggers = &plan.keys.triggers;
         Strikes {
             triggers: ArmedTriggers::new(triggers, plan.node_names(), plan.seed)
                 .with_faults(plan.declared_faults()),

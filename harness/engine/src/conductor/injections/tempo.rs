@@ -12,7 +12,7 @@ use crate::cluster::node::{Link, NodeName};
 use crate::cluster::status::ClusterStatus;
 use crate::fault::PlannedInjection;
 use crate::fault::action::Action;
-use crate::plan::{RunSpec, Tempo, Until};
+use crate::plan::{Plan, Tempo, Until};
 use crate::proof::FailoverRecord;
 use crate::units::nanos::Nanos;
 
@@ -242,14 +242,14 @@ impl Leadership {
 
 impl Pacing {
     /// `None` if the plan lists no fault.
-    pub(super) fn of(plan: &RunSpec) -> Option<Pacing> {
+    pub(super) fn of(plan: &Plan) -> Option<Pacing> {
         (!plan.injections.is_empty()).then(|| Pacing {
             tempo: Tempo::default(),
             patience: plan.recovery,
             leader: None,
             first_failover: None,
             keeps_its_leader: false,
-            awaits_first: plan.keys().awaits_failover,
+            awaits_first: plan.keys.awaits_failover,
             record: None,
             spared: None,
             watches: BTreeMap::new(),

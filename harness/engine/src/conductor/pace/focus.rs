@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use crate::conductor::Conductor;
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::units::nanos::Nanos;
 
 /// A moment after which calls are likely to see a bug.
@@ -50,8 +50,8 @@ pub(in crate::conductor) struct Focus {
 
 impl Focus {
     /// Returns `None` if the plan has one rate throughout.
-    pub(in crate::conductor) fn new(spec: &RunSpec) -> Option<Self> {
-        let calm_rate = spec.keys().calm_rate?;
+    pub(in crate::conductor) fn new(spec: &Plan) -> Option<Self> {
+        let calm_rate = spec.keys.calm_rate?;
         if calm_rate >= spec.rate || spec.script.is_some() {
             return None;
         }

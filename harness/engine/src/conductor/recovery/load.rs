@@ -10,7 +10,7 @@
 
 use std::time::Duration;
 
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::proof::LoweredLoad;
 use crate::units::nanos::Nanos;
 
@@ -67,9 +67,9 @@ pub(in crate::conductor) struct LoadLimit {
 }
 
 impl LoadLimit {
-    pub(in crate::conductor) fn new(spec: &RunSpec) -> Self {
+    pub(in crate::conductor) fn new(spec: &Plan) -> Self {
         LoadLimit {
-            may_lower: spec.keys().require_recovery.is_none(),
+            may_lower: spec.keys.require_recovery.is_none(),
             call_timeout: spec.call_timeout,
             outage_max: spec.recovery,
             clients: spec.clients,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testimony_core::Ending;
 
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 
 /// The calls in a second to which the rate falls. A server that needs longer for a call cannot
 /// answer within the usual `call_timeout`.
@@ -27,10 +27,10 @@ pub(in crate::conductor) struct LowerRate {
 }
 
 impl LowerRate {
-    pub(in crate::conductor) fn new(spec: &RunSpec) -> Self {
+    pub(in crate::conductor) fn new(spec: &Plan) -> Self {
         // `require_recovery` is a demand under the scenario's own load. An older virtual plan has
         // to replay as it was recorded.
-        let may_lower = spec.keys().require_recovery.is_none()
+        let may_lower = spec.keys.require_recovery.is_none()
             && spec.has_whole_ending()
             && !spec.behaviours().examines_stalls;
         LowerRate {

@@ -14,7 +14,7 @@ use std::time::Duration;
 use self::repertoire::Repertoire;
 use crate::fault::FaultKind;
 use crate::nemesis::NemesisParams;
-use crate::plan::draft::Draft;
+use crate::plan::Scenario;
 use crate::units::span::SpanRange;
 
 /// If the scenario gives no time, a run is lengthened to fit this many faults, but not beyond
@@ -34,7 +34,7 @@ pub(super) struct Bounds {
 }
 
 impl Bounds {
-    pub(super) fn new(scenario: &Draft, repertoire: &Repertoire) -> Self {
+    pub(super) fn new(scenario: &Scenario, repertoire: &Repertoire) -> Self {
         let (Some(nemesis), None) = (&scenario.nemesis, &scenario.injections) else {
             return Bounds::default();
         };

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::fault::{Fault, FaultKind, Selector};
-use crate::plan::{RunSpec, Scenario, TargetInfo};
+use crate::plan::{Plan, Scenario, TargetInfo};
 use crate::trigger::Strike;
 
 /// The kinds of faults of a hunt.
@@ -31,7 +31,7 @@ pub(in crate::hunt) struct Repertoire {
 impl Repertoire {
     /// Works out which kinds of faults a hunt may inject: those that are both requested and
     /// possible. `usual` is the scenario's plan without any random variation.
-    pub(in crate::hunt) fn new(scenario: &Scenario, target: &TargetInfo, usual: &RunSpec) -> Self {
+    pub(in crate::hunt) fn new(scenario: &Scenario, target: &TargetInfo, usual: &Plan) -> Self {
         let declared = scenario.declared_faults();
         let mut supported = &target.faults | &target.beyond;
         supported.retain(|kind| declared.can_inject(*kind, &usual.lab));
@@ -168,18 +168,14 @@ impl Repertoire {
 }
 
 /// The kinds of random faults that the scenario asks for, or else the target's defaults.
-fn requested_kinds(
-    scenario: &Scenario,
-    target: &TargetInfo,
-    usual: &RunSpec,
-) -> BTreeSet<FaultKind> {
+fn requested_kinds(scenario: &Scenario, target: &TargetInfo, usual: &Plan) -> BTreeSet<FaultKind> {
     // Listed injections are all the faults that a scenario wants.
-    if scenario.draft.injections.is_some() {
+    if scenario.injections.is_some() {
         return BTreeSet::new();
     }
 
     let defaults = target.profile_of(usual.mode.as_deref()).nemesis;
-    let user_settings = scenario.draft.nemesis.clone().unwrap_or_default();
+    let user_settings = scenario.nemesis.clone().unwrap_or_default();
     let settings = defaults.overlay(&user_settings);
 
     let mut kinds = settings.kinds.unwrap_or_else(|| target.faults.clone());
@@ -210,7 +206,7 @@ fn requested_kinds(
 
 /// The kinds of faults that the scenario turns off by giving them the weight 0.
 fn kinds_with_zero_weight(scenario: &Scenario) -> BTreeSet<FaultKind> {
-    let Some(nemesis) = &scenario.draft.nemesis else {
+    let Some(nemesis) = &scenario.nemesis else {
         return BTreeSet::new();
     };
     nemesis

@@ -17,8 +17,8 @@ use crate::fault::{Fault, FaultKind, PlannedInjection, Selector};
 use crate::finding::{FindingRules, PanicRule};
 use crate::hunt::Hunt;
 use crate::labs::{Capability, NodeSource};
-use crate::plan::draft::Draft;
-use crate::plan::{RunSpec, Scenario};
+use crate::plan::Plan;
+use crate::plan::Scenario;
 use crate::workload::WorkloadKind;
 
 pub use evidence::ControlRecording;
@@ -113,7 +113,11 @@ impl Hunt {
     /// # Errors
     /// The control's outcome, if no run could show anything.
     #[doc(hidden)]
-    pub fn draft_of_control(&self, control: Control, seed: u64) -> Result<Draft, ControlOutcome> {
+    pub fn draft_of_control(
+        &self,
+        control: Control,
+        seed: u64,
+    ) -> Result<Scenario, ControlOutcome> {
         if !has_values(&self.usual) {
             let why = "the workload has no values that a control could follow";
             return Err(ControlOutcome::unchecked(why));
@@ -124,8 +128,8 @@ impl Hunt {
         }
 
         let mut run = self.without_triggers(seed);
-        run.draft.lab = Some(self.usual.lab.clone());
-        self.quicken_failover(&mut run.draft);
+        run.lab = Some(self.usual.lab.clone());
+        self.quicken_failover(&mut run);
         let rate = self.lighten_load(&mut run);
         look_for_nothing(&mut run);
 
@@ -138,10 +142,10 @@ impl Hunt {
         let all = (1..=nodes).map(|number| Selector::Node(NodeName::numbered(number)));
         let injection = match control {
             Control::Cut => {
-                run.draft.recovery = Some(BRIEF_WAIT);
-                run.draft.final_reads = Some(BRIEF_WAIT);
+                run.recovery = Some(BRIEF_WAIT);
+                run.final_reads = Some(BRIEF_WAIT);
                 // The reads that follow a fault would occupy all clients, and none would update.
-                run.draft.workload.get_or_insert_default().read_back = Some(0);
+                run.workload.get_or_insert_default().read_back = Some(0);
                 let groups = all.map(|node| vec![node]).collect();
                 PlannedInjection {
                     id: 1,
@@ -152,9 +156,9 @@ impl Hunt {
                 }
             }
             Control::Wipe => {
-                run.draft.verify_timeout = Some(self.usual.verify_timeout.max(SET_UP_TIME));
-                run.draft.recovery = Some(SERVING_TIME);
-                run.draft.final_reads = Some(SERVING_TIME);
+                run.verify_timeout = Some(self.usual.verify_timeout.max(SET_UP_TIME));
+                run.recovery = Some(SERVING_TIME);
+                run.final_reads = Some(SERVING_TIME);
                 // A later update would hide the value that has come back.
                 run.keys.updates_until = self.usual.can_only_read().then_some(at);
                 let nodes = all.collect();
@@ -168,10 +172,10 @@ impl Hunt {
             }
         };
 
-        run.draft.nodes = Some(nodes);
-        run.draft.warm_up = Some(WARM_UP);
-        run.draft.time = Some(at + injection.duration);
-        run.draft.injections = Some(vec![injection]);
+        run.nodes = Some(nodes);
+        run.warm_up = Some(WARM_UP);
+        run.time = Some(at + injection.duration);
+        run.injections = Some(vec![injection]);
         Ok(run.into())
     }
 
@@ -180,8 +184,8 @@ impl Hunt {
     fn lighten_load(&self, run: &mut Scenario) -> u32 {
         let most = self.load.pace.unwrap_or(RATE_MAX).min(RATE_MAX);
         let rate = self.usual.rate.clamp(1, most);
-        run.draft.rate = Some(rate);
-        run.draft.script = None;
+        run.rate = Some(rate);
+        run.script = None;
         run.keys.calm_rate = None;
         run.keys.updates_until = None;
 
@@ -189,7 +193,7 @@ impl Hunt {
         if mix.read > 0 {
             mix.read = u32::try_from(mix.total() - u64::from(mix.read)).unwrap_or(mix.read);
         }
-        let workload = run.draft.workload.get_or_insert_default();
+        let workload = run.workload.get_or_insert_default();
         workload.name = Some(self.usual.workload.name);
         workload.mix = Some(mix);
         rate
@@ -197,7 +201,7 @@ impl Hunt {
 }
 
 /// Whether the workload's updates store values that its reads return.
-fn has_values(plan: &RunSpec) -> bool {
+fn has_values(plan: &Plan) -> bool {
     use Model::{CasRegister, Kv, Log, Queue, Register, Set, Txn};
     let has_rows_or_sums = matches!(
         plan.workload.name,
@@ -207,7 +211,7 @@ fn has_values(plan: &RunSpec) -> bool {
         plan.model(),
         Kv | Register | CasRegister | Set | Queue | Log | Txn
     ) && !has_rows_or_sums
-        && plan.keys().own_test.workload.is_none()
+        && plan.keys.own_test.workload.is_none()
 }
 
 /// Switches off the checks that would only make a control longer. No system has promised anything

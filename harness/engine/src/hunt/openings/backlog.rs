@@ -39,7 +39,7 @@ const AT_DISK_CALLS: DiskCallPercents = DiskCallPercents {
 /// that of a slow system.
 pub(super) fn fits(run: &Run<'_>) -> bool {
     let hunt = run.hunt;
-    let draft = &hunt.scenario.draft;
+    let draft = &hunt.scenario;
     let is_open = draft.time.is_none() && draft.rate.is_none() && hunt.pace().is_none();
     let is_wanted = hunt.keys.backlog.map_or(is_open, |updates| updates > 0);
     is_wanted && hunt.may_add_triggers() && hunt.load.is_drawn && strike(run).is_some()
@@ -69,7 +69,7 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     scenario.keys.triggers.extend(chain.following_any(openers));
 
     // A planned fault would bring the node back too early.
-    scenario.draft.nemesis = Some(NemesisDraft::only([]));
+    scenario.nemesis = Some(NemesisDraft::only([]));
 }
 
 /// The trigger that disturbs the cluster again once the node has caught up. A wrong snapshot often

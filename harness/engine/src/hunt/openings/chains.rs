@@ -170,7 +170,7 @@ impl<'a> Chain<'a> {
             holds: self.hold_percent,
             // `chain` tells the hunt's triggers from the scenario's, so it is set only if the
             // scenario has any.
-            chain: !hunt.usual.keys().triggers.is_empty(),
+            chain: !hunt.usual.keys.triggers.is_empty(),
             ..Trigger::new(on, strike)
         }
     }

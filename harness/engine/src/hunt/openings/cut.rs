@@ -6,6 +6,6 @@ use crate::plan::Scenario;
 
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let triggers = Chain::new(run).with_usual_start();
-    scenario.draft.nemesis = run.nemesis_beside(&triggers);
+    scenario.nemesis = run.nemesis_beside(&triggers);
     scenario.keys.triggers.extend(triggers);
 }

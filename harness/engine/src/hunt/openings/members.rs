@@ -50,7 +50,7 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     let mut triggers = chain.following(first);
     triggers.extend(during_changes);
 
-    scenario.draft.nemesis = run.nemesis_beside(&triggers);
+    scenario.nemesis = run.nemesis_beside(&triggers);
     scenario.keys.triggers.extend(triggers);
 }
 

@@ -39,7 +39,7 @@ pub(super) fn fits(run: &Run<'_>) -> bool {
 
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     if let Some(pairing) = pairing(run) {
-        scenario.draft.workload.get_or_insert_default().name = Some(pairing.workload);
+        scenario.workload.get_or_insert_default().name = Some(pairing.workload);
         tour::draw_share(run, pairing.share, scenario);
     }
 }
@@ -51,7 +51,7 @@ fn pairing(run: &Run<'_>) -> Option<Pairing> {
     let count = workloads.len();
     let workload = workloads[number.checked_rem(count)?];
     // A scenario that sets its time may leave room for only a part of the kinds.
-    let share = if run.hunt.scenario.draft.time.is_none() || tour::has_room_for(run, Share::All) {
+    let share = if run.hunt.scenario.time.is_none() || tour::has_room_for(run, Share::All) {
         Share::All
     } else {
         Share::Part(number / count % tour::PARTS)

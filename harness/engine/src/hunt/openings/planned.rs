@@ -5,7 +5,7 @@ use crate::hunt::run::Run;
 use crate::plan::Scenario;
 
 pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
-    scenario.draft.nemesis = run.nemesis();
+    scenario.nemesis = run.nemesis();
 
     // Triggers would bring back the kinds of faults and the overlaps that the run is to lack.
     if run.recipe.dimensions.is_sparse() {

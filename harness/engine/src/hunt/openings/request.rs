@@ -26,7 +26,7 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     } else {
         chain.with_usual_start()
     };
-    scenario.draft.nemesis = run.nemesis_beside(&triggers);
+    scenario.nemesis = run.nemesis_beside(&triggers);
     scenario.keys.triggers.extend(triggers);
 }
 

@@ -103,7 +103,7 @@ const SECOND_FAULTS: [(SecondFault, u64); 5] = [
 ];
 
 pub(super) fn fits(run: &Run<'_>) -> bool {
-    let may_list = run.hunt.scenario.draft.injections.is_none();
+    let may_list = run.hunt.scenario.injections.is_none();
     may_list && !Staging { run }.stages(false).injections.is_empty()
 }
 
@@ -122,10 +122,9 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
     }
 
     let time_needed = end_of(&stages.injections) + hunt.failover();
-    let draft = &mut scenario.draft;
-    draft.time = hunt.scenario.draft.time.or(Some(time_needed));
-    draft.nemesis = None;
-    draft.injections = Some(stages.injections);
+    scenario.time = hunt.scenario.time.or(Some(time_needed));
+    scenario.nemesis = None;
+    scenario.injections = Some(stages.injections);
 }
 
 /// Whether the clients may stop updating towards the end of the run. Such an end needs a restart
@@ -135,7 +134,7 @@ fn may_end_without_updates(run: &Run<'_>) -> bool {
     usual.can_only_read()
         && matches!(run.recipe.calls, CallMix::Appends | CallMix::Mixed)
         && !Staging { run }.always_requests()
-        && usual.keys().updates_until.is_none()
+        && usual.keys.updates_until.is_none()
         && run.hunt.bounds.are_unrestricted()
 }
 

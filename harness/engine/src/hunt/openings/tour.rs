@@ -8,6 +8,7 @@ use crate::fault::{FaultKind, PlannedInjection};
 use crate::hunt::recipe::Length;
 use crate::hunt::run::Run;
 use crate::hunt::schedule::end_of;
+use crate::plan::Plan;
 use crate::plan::Scenario;
 use crate::plan::draft::NemesisDraft;
 
@@ -62,7 +63,7 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
 }
 
 pub(super) fn has_room_for(run: &Run<'_>, share: Share) -> bool {
-    let draft = &run.hunt.scenario.draft;
+    let draft = &run.hunt.scenario;
     if draft.injections.is_some() {
         return false;
     }
@@ -74,12 +75,11 @@ pub(super) fn draw_share(run: &Run<'_>, share: Share, scenario: &mut Scenario) {
     let failover = run.hunt.failover();
     let tour = injections(run, share);
     let needed = (end_of(&tour) + failover).max(Length::Short.time(failover));
-    let draft = &mut scenario.draft;
-    draft.time = run.hunt.scenario.draft.time.or(Some(needed));
-    draft.nemesis = None;
-    draft.injections = Some(tour);
+    scenario.time = run.hunt.scenario.time.or(Some(needed));
+    scenario.nemesis = None;
+    scenario.injections = Some(tour);
     if waits_for_failovers(run, share) {
-        scenario.keys.tempo.clone_from(&run.hunt.usual.keys().tempo);
+        scenario.keys.tempo.clone_from(&run.hunt.usual.keys.tempo);
     }
 }
 
@@ -87,7 +87,7 @@ pub(super) fn draw_share(run: &Run<'_>, share: Share, scenario: &mut Scenario) {
 /// then last until a slow system has reacted.
 fn waits_for_failovers(run: &Run<'_>, share: Share) -> bool {
     let hunt = run.hunt;
-    share == Share::Plain && hunt.keys.failover.is_none() && hunt.usual.keys().tempo.is_some()
+    share == Share::Plain && hunt.keys.failover.is_none() && hunt.usual.keys.tempo.is_some()
 }
 
 /// Schedules one fault after another, one for each kind that `share` selects, within the scenario's
@@ -141,7 +141,7 @@ fn ends_too_late(run: &Run<'_>, share: Share, lap: u64, end: Duration) -> bool {
 
 /// The longest time that a tour may take.
 fn time_limit(run: &Run<'_>) -> Duration {
-    run.hunt.scenario.draft.time.unwrap_or(TIME_MAX)
+    run.hunt.scenario.time.unwrap_or(TIME_MAX)
 }
 
 fn kinds_in_order(run: &Run<'_>, share: Share) -> Vec<FaultKind> {
@@ -167,18 +167,18 @@ fn kinds_in_order(run: &Run<'_>, share: Share) -> Vec<FaultKind> {
 /// is empty if the kind is impossible.
 fn one_fault(run: &Run<'_>, share: Share, kind: FaultKind, lap: u64) -> Vec<PlannedInjection> {
     let mut scenario = scenario_with_only(run, share, kind);
-    scenario.draft.seed = Some(run.seed.wrapping_add(lap));
+    scenario.seed = Some(run.seed.wrapping_add(lap));
 
     // A series, such as a rolling restart, is one fault that consists of several injections.
     let is_series = matches!(kind.row().draw, Recipe::Series(..));
     if is_series {
-        scenario.draft.time = Some(SERIES_TIME);
+        scenario.time = Some(SERIES_TIME);
     }
 
-    let Ok(plan) = scenario.resolve(&run.hunt.target) else {
+    let Ok(plan) = Plan::resolve(scenario, &run.hunt.target) else {
         return Vec::new();
     };
-    let mut injections = plan.into_plan().injections;
+    let mut injections = plan.injections;
     if !is_series {
         injections.truncate(1);
     }
@@ -192,10 +192,9 @@ fn scenario_with_only(run: &Run<'_>, share: Share, kind: FaultKind) -> Scenario 
     let gap = if is_plain { PLAIN_GAP } else { GAP };
 
     let mut scenario = run.hunt.scenario.clone();
-    let draft = &mut scenario.draft;
-    draft.nodes = Some(run.nodes);
-    draft.time = Some(run.span(duration.end() + gap.end() + SPARE_TIME));
-    draft.nemesis = Some(NemesisDraft {
+    scenario.nodes = Some(run.nodes);
+    scenario.time = Some(run.span(duration.end() + gap.end() + SPARE_TIME));
+    scenario.nemesis = Some(NemesisDraft {
         duration: Some(run.range(duration)),
         gap: Some(run.range(gap)),
         ..NemesisDraft::only([kind])

@@ -12,7 +12,7 @@ use crate::fault::FaultKind;
 use crate::hunt::Hunt;
 use crate::hunt::openings::Opening;
 use crate::hunt::recipe::{ROUND, RunRecipe};
-use crate::plan::{HuntKeys, RunSpec, Scenario, Values};
+use crate::plan::{HuntKeys, Plan, Scenario, Values};
 use crate::recording::summary::RunSummary;
 use crate::trigger::StrikeLog;
 
@@ -75,7 +75,7 @@ impl Debt {
     }
 
     /// Whether this is an operation that the plan's workload calls.
-    pub fn is_called_by(&self, plan: &RunSpec) -> bool {
+    pub fn is_called_by(&self, plan: &Plan) -> bool {
         let mut functions = plan.workload.name.functions().iter();
         matches!(self, Debt::Operation(name) if functions.any(|f| f.name() == name))
     }
@@ -105,18 +105,17 @@ pub(in crate::hunt) struct Wishes {
 impl Wishes {
     /// `keys` must not have the target's own choices yet.
     pub(in crate::hunt) fn new(scenario: &Scenario, keys: &HuntKeys) -> Self {
-        let draft = &scenario.draft;
         let mut lists = BTreeMap::new();
         for (name, values) in keys.settings.iter().chain(&keys.variables) {
             lists.insert(name.clone(), values.texts().to_vec());
         }
-        if draft.nodes.is_none() && !keys.nodes.is_empty() {
+        if scenario.nodes.is_none() && !keys.nodes.is_empty() {
             let sizes = keys.nodes.iter().map(ToString::to_string);
             lists.insert(NODES.to_owned(), sizes.collect());
         }
 
         let mut weighted = Vec::new();
-        if let (Some(nemesis), None) = (&draft.nemesis, &draft.injections) {
+        if let (Some(nemesis), None) = (&scenario.nemesis, &scenario.injections) {
             for (kind, weight) in &nemesis.weights {
                 let is_chosen = nemesis.kinds.as_ref().is_none_or(|all| all.contains(kind));
                 if *weight > 0 && is_chosen {
@@ -167,7 +166,7 @@ impl Hunt {
     /// Whether [`Debt::Failover`] can fall due.
     #[doc(hidden)]
     pub fn requires_failover(&self) -> bool {
-        self.usual.keys().require_failover == Some(true)
+        self.usual.keys.require_failover == Some(true)
     }
 
     fn weighted_faults(&self) -> Vec<FaultKind> {

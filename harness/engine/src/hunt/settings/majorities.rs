@@ -4,6 +4,7 @@ use crate::fault::FaultKind;
 use crate::finding::TakeAway;
 use crate::hunt::deck::Cards;
 use crate::hunt::run::Run;
+use crate::plan::Plan;
 use crate::plan::Scenario;
 use crate::trigger::Strike;
 
@@ -21,13 +22,13 @@ impl Run<'_> {
     /// its faults and its load already.
     pub(in crate::hunt) fn draw_take_away(&self, scenario: &mut Scenario) {
         // Nothing else can show a follower that is behind, if the scenario reads no replicas.
-        let system = self.hunt.usual.description();
+        let system = self.hunt.usual.system.as_ref();
         let is_only_check = system.is_some_and(|system| system.replica.is_none());
         let is_wanted = is_only_check || self.dealer().deal(IS_CHECKED, "hunt majorities");
         if !is_wanted || scenario.keys.findings.take_away.is_some() {
             return;
         }
-        let Ok(plan) = scenario.clone().resolve(&self.hunt.target) else {
+        let Ok(plan) = Plan::resolve(scenario.clone(), &self.hunt.target) else {
             return;
         };
         let has_faults = plan.fault_kinds().next().is_some();
@@ -36,7 +37,7 @@ impl Run<'_> {
             return;
         }
 
-        let excuses = &plan.keys().findings.excuses;
+        let excuses = &plan.keys.findings.excuses;
         for (way, strike) in WAYS {
             let is_excused = excuses
                 .iter()
@@ -52,7 +53,7 @@ impl Run<'_> {
     fn may_take_away(&self, strike: Strike, nodes: u32) -> bool {
         let hunt = self.hunt;
         let kinds = hunt.fault_kinds();
-        let is_allowed = match hunt.scenario.draft.injections {
+        let is_allowed = match hunt.scenario.injections {
             // Listed faults may spare a primary, and only a known leader can be spared too.
             Some(_) => !hunt.target.leaderless && strike.kind().is_among(&kinds),
             None => hunt.repertoire.allows(strike, nodes),

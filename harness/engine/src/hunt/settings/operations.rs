@@ -7,7 +7,7 @@ use crate::hunt::openings::OPENINGS;
 use crate::hunt::recipe::CallMix;
 use crate::hunt::run::Run;
 use crate::plan::draft::WorkloadDraft;
-use crate::plan::{PlanError, RunSpec, Scenario, TargetInfo};
+use crate::plan::{Plan, PlanError, Scenario, TargetInfo};
 use crate::scenario::OPERATIONS;
 use crate::workload::{Mix, WorkloadKind};
 
@@ -22,11 +22,11 @@ impl OfferedWorkloads {
     pub(in crate::hunt) fn new(
         scenario: &Scenario,
         target: &TargetInfo,
-        usual: &RunSpec,
+        usual: &Plan,
     ) -> Result<Self, PlanError> {
         // A promise or a level is about one kind of object, and may not hold for the others.
-        let is_chosen = scenario.draft.chooses_calls()
-            || scenario.draft.names_a_promise()
+        let is_chosen = scenario.chooses_calls()
+            || scenario.names_a_promise()
             || scenario.keys.own_test.workload.is_some();
         if is_chosen {
             return Ok(Self::default());
@@ -38,8 +38,8 @@ impl OfferedWorkloads {
         let mut workloads = offer.workloads();
         workloads.retain(|&(kind, mix)| {
             let mut switched = scenario.clone();
-            switched.draft.workload = Some(draft_of(kind, mix, scenario));
-            switched.resolve(target).is_ok()
+            switched.workload = Some(draft_of(kind, mix, scenario));
+            Plan::resolve(switched, target).is_ok()
         });
 
         let mut left = offer.left_out_by(&workloads);
@@ -73,7 +73,7 @@ fn draft_of(kind: WorkloadKind, mix: Mix, scenario: &Scenario) -> WorkloadDraft 
     WorkloadDraft {
         name: Some(kind),
         mix: Some(mix),
-        ..scenario.draft.workload.clone().unwrap_or_default()
+        ..scenario.workload.clone().unwrap_or_default()
     }
 }
 

@@ -13,8 +13,10 @@ impl Run<'_> {
     /// nothing for a client.
     pub(in crate::hunt) fn draw_subscribers(&self, scenario: &mut Scenario) {
         let hunt = self.hunt;
-        let draft = &mut scenario.draft;
-        let drawn = draft.workload.as_ref().and_then(|workload| workload.name);
+        let drawn = scenario
+            .workload
+            .as_ref()
+            .and_then(|workload| workload.name);
         let workload = drawn.unwrap_or(hunt.usual.workload.name);
         if hunt.is_simulated() || !hunt.load.is_drawn || !workload.row().has_subscribers {
             return;
@@ -28,12 +30,12 @@ impl Run<'_> {
             return;
         }
         let wanted = PER_NODE * self.nodes;
-        let clients = draft.clients.unwrap_or(hunt.usual.clients);
-        if hunt.scenario.draft.clients.is_some() {
+        let clients = scenario.clients.unwrap_or(hunt.usual.clients);
+        if hunt.scenario.clients.is_some() {
             keys.subscribers = Some(wanted.min(clients / FIXED_CLIENT_PARTS));
         } else {
             keys.subscribers = Some(wanted);
-            draft.clients = Some(clients + wanted);
+            scenario.clients = Some(clients + wanted);
         }
     }
 }

@@ -67,7 +67,7 @@ fn example_at(path: &[&str]) -> Option<String> {
 }
 
 /// Says where an unknown key belongs, if another table has it. The parser's list of the top-level
-/// keys lacks the newer ones, so it is replaced.
+/// keys lacks the shared ones, so it is replaced.
 fn about_unknown(message: &str, path: &[&str]) -> Option<String> {
     let (key, tables) = path.split_last()?;
     if !tables.is_empty() {

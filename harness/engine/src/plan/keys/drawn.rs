@@ -9,8 +9,8 @@ use super::rows;
 use crate::chance::Chance;
 use crate::cluster::disk::DiskRules;
 use crate::labs::{Capability, NodeSource};
+use crate::plan::Plan;
 use crate::plan::Scenario;
-use crate::plan::spec::RunSpec;
 
 /// The least bytes of a drawn large value.
 const LARGE_VALUE_MIN: u32 = 200;
@@ -30,7 +30,7 @@ const BUSY_MICROS: RangeInclusive<u64> = 500..=10_000;
 /// What a hunt knows about a run when it draws these keys.
 pub(crate) struct DrawRoom<'a> {
     /// The plan that the scenario gives without a hunt.
-    pub(crate) usual: &'a RunSpec,
+    pub(crate) usual: &'a Plan,
     /// The length of the run's fault phase, in seconds.
     pub(crate) seconds: u64,
     /// Whether the run's load and faults suit large values.
@@ -48,7 +48,7 @@ pub(super) struct DrawnKey {
     draw: fn(&mut Scenario, &DrawRoom<'_>, &mut Chance),
     /// The key's value in the second plan, if a hunt whose usual plan is the first compares its
     /// runs by that key.
-    value: fn(&RunSpec, &RunSpec) -> Option<String>,
+    value: fn(&Plan, &Plan) -> Option<String>,
 }
 
 /// Draws each key that a hunt may draw and the scenario leaves open.
@@ -61,7 +61,7 @@ pub(crate) fn draw_keys(scenario: &mut Scenario, room: &DrawRoom<'_>, chance: &m
 }
 
 /// The keys that a hunt with this `usual` plan might vary, with their values in `plan`.
-pub(crate) fn drawn_values(usual: &RunSpec, plan: &RunSpec) -> BTreeMap<String, String> {
+pub(crate) fn drawn_values(usual: &Plan, plan: &Plan) -> BTreeMap<String, String> {
     rows()
         .filter_map(|row| Some((row.name.to_owned(), (row.drawn?.value)(usual, plan)?)))
         .collect()
@@ -70,7 +70,7 @@ pub(crate) fn drawn_values(usual: &RunSpec, plan: &RunSpec) -> BTreeMap<String, 
 pub(super) const VALUE_SIZE: DrawnKey = DrawnKey {
     turn: 0,
     draw: |scenario, room, chance| {
-        let drawn = value_size(scenario.draft.rate, room, chance);
+        let drawn = value_size(scenario.rate, room, chance);
         scenario.keys.value_size = scenario.keys.value_size.or(drawn);
     },
     value: |usual, plan| {
@@ -150,6 +150,6 @@ fn value_size(rate: Option<u32>, room: &DrawRoom<'_>, chance: &mut Chance) -> Op
     (is_possible && size >= LARGE_VALUE_MIN && chance.percent(LARGE_VALUES_PERCENT)).then_some(size)
 }
 
-fn has_power(plan: &RunSpec) -> bool {
+fn has_power(plan: &Plan) -> bool {
     plan.lab_kind().can(Capability::Power)
 }

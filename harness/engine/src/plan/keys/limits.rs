@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::rows;
 use crate::fault::FaultKind;
+use crate::plan::Plan;
 use crate::plan::PlanError;
-use crate::plan::spec::RunSpec;
 use crate::units::span;
 
 /// The most client processes at a time.
@@ -15,7 +15,7 @@ pub(super) const CLIENTS_MAX: u32 = 1_000;
 const SPAN_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// Gives the value of a key in a plan, if it has one.
-type ValueIn<T> = fn(&RunSpec) -> Option<T>;
+type ValueIn<T> = fn(&Plan) -> Option<T>;
 
 /// The limit on a key's value, beyond that of its type.
 pub(super) enum Limit {
@@ -31,7 +31,7 @@ pub(super) enum Limit {
     Span(ValueIn<Duration>),
     /// A duration above zero, of up to a week.
     PositiveSpan(ValueIn<Duration>),
-    Other(fn(&RunSpec) -> Option<Excess>),
+    Other(fn(&Plan) -> Option<Excess>),
 }
 
 /// A value beyond its key's limit.
@@ -40,7 +40,7 @@ pub(super) struct Excess {
     advice: &'static str,
 }
 
-impl RunSpec {
+impl Plan {
     /// Refuses the first key whose value is beyond its limit.
     pub(in crate::plan) fn check_limits(&self) -> Result<(), PlanError> {
         for row in rows() {
@@ -67,7 +67,7 @@ impl Limit {
 
     /// Checks a value of the plan against this limit. Returns the value and advice if it is out of
     /// range, and `None` if it is valid or not set.
-    fn excess_in(&self, spec: &RunSpec) -> Option<Excess> {
+    fn excess_in(&self, spec: &Plan) -> Option<Excess> {
         match self {
             Limit::None => None,
             Limit::Count {
@@ -115,7 +115,7 @@ fn too_long(duration: Duration) -> Option<Excess> {
 }
 
 /// Refuses the key `disk` in a lab without power losses, where a run would pass without testing it.
-pub(super) fn disk(spec: &RunSpec) -> Option<Excess> {
+pub(super) fn disk(spec: &Plan) -> Option<Excess> {
     if spec.keys.disk.is_empty() || FaultKind::PowerLoss.is_possible_in(&spec.lab) {
         return None;
     }

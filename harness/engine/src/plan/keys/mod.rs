@@ -1,7 +1,7 @@
 //! The table of keys: one row for each key of a scenario.
 //!
 //! A row has the key's meaning and type, an example, its limits, where it has no effect, and how
-//! a hunt draws it. A new key takes a field, mostly in [`ScenarioKeys`], a row, and the code that
+//! a hunt draws it. A new key takes a field, mostly in [`SharedKeys`], a row, and the code that
 //! obeys it.
 
 mod advice;
@@ -20,8 +20,9 @@ mod unused;
 pub(super) use advice::advised;
 pub(crate) use drawn::{DrawRoom, draw_keys, drawn_values};
 pub use reference::scenario_schema;
+pub(super) use shape::names;
 
-use super::spec::keys::ScenarioKeys;
+use super::tables::shared_keys::SharedKeys;
 use row::KeyRow;
 use top_level::{TABLES, TOP_LEVEL};
 
@@ -50,42 +51,12 @@ fn rows_in(table: &str) -> impl Iterator<Item = &'static KeyRow> {
     rows().filter(move |row| row.is_at(&[&path[..], &[row.key()]].concat()))
 }
 
-impl ScenarioKeys {
-    /// The names of the fields, as files have them.
-    pub const NAMES: &[&str] = {
-        const FOUND: Names = Names::NONE.with_those_of(TOP_LEVEL).with_those_of(TABLES);
-        FOUND.names.split_at(FOUND.count).0
-    };
-
+impl SharedKeys {
     /// Puts each key that `over` sets in place of this one's. A key with its default counts as not
     /// set.
-    pub(super) fn overlay(&mut self, over: &ScenarioKeys) {
+    pub(super) fn overlay(&mut self, over: &SharedKeys) {
         for overlay in rows().filter_map(|row| row.overlay) {
             overlay(self, over);
         }
-    }
-}
-
-/// The names of the top-level keys that [`ScenarioKeys`] holds, gathered at compile time.
-struct Names {
-    names: [&'static str; TOP_LEVEL.len() + TABLES.len()],
-    count: usize,
-}
-
-impl Names {
-    const NONE: Names = Names {
-        names: [""; _],
-        count: 0,
-    };
-
-    const fn with_those_of(mut self, mut rows: &[KeyRow]) -> Self {
-        while let [row, rest @ ..] = rows {
-            if row.overlay.is_some() && row.is_top_level() {
-                self.names[self.count] = row.name;
-                self.count += 1;
-            }
-            rows = rest;
-        }
-        self
     }
 }

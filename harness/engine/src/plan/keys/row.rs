@@ -3,12 +3,12 @@
 use super::drawn::DrawnKey;
 use super::limits::Limit;
 use super::shape::ValueShape;
-use crate::plan::spec::RunSpec;
-use crate::plan::spec::keys::ScenarioKeys;
+use crate::plan::Plan;
+use crate::plan::tables::shared_keys::SharedKeys;
 use crate::plan::virtual_lab::Virtual;
 
 /// Takes a key's value from the second scenario into the first, if the second sets it.
-type Overlay = Option<fn(&mut ScenarioKeys, &ScenarioKeys)>;
+type Overlay = Option<fn(&mut SharedKeys, &SharedKeys)>;
 
 pub(super) struct KeyRow {
     /// The key with its tables, such as `system.start.env`. Names that the user chooses, such as
@@ -25,14 +25,14 @@ pub(super) struct KeyRow {
     /// Whether only Testimony writes the key, into plans.
     pub(super) is_recorded: bool,
     pub(super) limit: Limit,
-    /// Every key that [`ScenarioKeys`] holds has this.
+    /// Every key that [`SharedKeys`] holds has this, unless it is a table whose keys have it.
     pub(super) overlay: Overlay,
     /// Whether a plan sets the key, and its lab ignores it. The second argument is `[virtual]` as
     /// it was written, of which a plan keeps only what its lab uses.
-    pub(super) ignored_by_lab: fn(&RunSpec, &Virtual) -> bool,
+    pub(super) ignored_by_lab: fn(&Plan, &Virtual) -> bool,
     /// If a plan sets the key and its workload ignores it, the end of the sentence "It has no
     /// effect".
-    pub(super) ignored_by_workload: fn(&RunSpec) -> Option<String>,
+    pub(super) ignored_by_workload: fn(&Plan) -> Option<String>,
     /// How a hunt draws the key, unless that belongs to drawing a run's size, load or faults.
     pub(super) drawn: Option<DrawnKey>,
 }
@@ -101,20 +101,10 @@ impl KeyRow {
                 .all(|(own, other)| own.split('|').any(|name| name == *other))
     }
 
-    pub(super) const fn is_top_level(&self) -> bool {
-        let mut bytes = self.name.as_bytes();
-        while let [byte, rest @ ..] = bytes {
-            if *byte == b'.' {
-                return false;
-            }
-            bytes = rest;
-        }
-        true
+    pub(super) fn is_top_level(&self) -> bool {
+        !self.name.contains('.')
     }
 }
-
-/// The overlay of a table whose keys have their own.
-pub(super) const BY_ITS_KEYS: Overlay = Some(|_, _| {});
 
 /// Rows of the form `"name": ValueShape = "example", default "..." { field: value, }`. The comment above
 /// a row is the key's meaning in the manual and in the schema.
@@ -142,7 +132,7 @@ macro_rules! keys {
 macro_rules! replace {
     ($($field:ident).+) => {
         Some(|below, over| {
-            if over.$($field).+ != $crate::plan::ScenarioKeys::default().$($field).+ {
+            if over.$($field).+ != $crate::plan::SharedKeys::default().$($field).+ {
                 below.$($field).+.clone_from(&over.$($field).+);
             }
         })

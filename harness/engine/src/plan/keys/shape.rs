@@ -42,7 +42,7 @@ pub(super) const SETTING: ValueShape =
 pub(super) const SEED: ValueShape = ValueShape::Either(&[ValueShape::Integer, ValueShape::Text]);
 
 /// The variants of an enum or the fields of a struct, as the parser knows them.
-pub(super) fn names<T: DeserializeOwned>() -> Vec<&'static str> {
+pub(in crate::plan) fn names<T: DeserializeOwned>() -> Vec<&'static str> {
     let mut names = Vec::new();
     // This always fails, since the listener has no value to give.
     let _ = T::deserialize(NameListener(&mut names));

@@ -14,7 +14,7 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// whether nodes must not run as root
     "system.unprivileged": Boolean = "true", default "false" {
         ignored_by_lab: |spec, _| {
-            !spec.starts_programs() && spec.description().is_some_and(|system| system.unprivileged)
+            !spec.starts_programs() && spec.system.as_ref().is_some_and(|system| system.unprivileged)
         },
     }
     /// the [damage to data](faults.md#damaged-data) that joins the default faults

@@ -12,8 +12,8 @@ use crate::cluster::status::Role;
 use crate::fault::FaultKind;
 use crate::finding::{Excusable, FindingRules, PanicRule, TakeAway};
 use crate::plan::NODES_MAX;
-use crate::plan::spec::hunt_keys::{HuntCount, LinkOrder};
-use crate::plan::spec::tempo::Until;
+use crate::plan::tables::hunt_keys::{HuntCount, LinkOrder};
+use crate::plan::tables::tempo::Until;
 use crate::plan::virtual_lab::Fingerprint;
 use crate::proof::Proof;
 use crate::scenario::Aim;
@@ -274,13 +274,13 @@ pub(super) const SIM: &[KeyRow] = keys! {
     /// up](../how-it-works/simulation.md#progress-under-a-lasting-fault)
     "sim.patience": Span = r#""20s""#,
         default "not demanded; in a hunt 50 failovers, or `recovery`" {
-        limit: Limit::PositiveSpan(|spec| spec.keys().sim.patience),
+        limit: Limit::PositiveSpan(|spec| spec.keys.sim.patience),
         overlay: replace!(sim.patience),
     }
     /// the longest time for which an idle node lets its inputs wait, so that it gets several at
     /// once
     "sim.busy": Span = r#""2ms""#, default "0s; a hunt draws it" {
-        limit: Limit::Span(|spec| spec.keys().sim.busy),
+        limit: Limit::Span(|spec| spec.keys.sim.busy),
         overlay: replace!(sim.busy),
         drawn: Some(drawn::BUSY),
     }

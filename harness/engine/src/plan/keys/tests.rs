@@ -1,27 +1,18 @@
 //! Every field has its row, and every row does what it says.
 
-use std::collections::BTreeSet;
-
 use super::row::KeyRow;
 use super::rows;
 use super::shape::{ValueShape, names};
-use crate::plan::draft::Draft;
-use crate::plan::{Scenario, ScenarioKeys};
+use crate::plan::Scenario;
+use crate::plan::SharedKeys;
 
-fn draft(text: &str) -> Draft {
-    Draft::from_toml(text).expect(text)
+fn draft(text: &str) -> Scenario {
+    Scenario::from_toml(text).expect(text)
 }
 
 #[test]
-fn every_field_of_the_newer_keys_has_a_row_with_an_overlay() {
-    let mut with_overlay = BTreeSet::from(["system"]);
-    with_overlay.extend(ScenarioKeys::NAMES);
-    assert_eq!(with_overlay, names::<ScenarioKeys>().into_iter().collect());
-}
-
-#[test]
-fn every_field_of_a_draft_has_a_row() {
-    for field in names::<Draft>() {
+fn every_field_has_a_row() {
+    for field in [names::<Scenario>(), names::<SharedKeys>()].concat() {
         assert!(rows().any(|row| row.name == field), "{field}");
     }
 }
@@ -44,13 +35,7 @@ fn an_overlay_keeps_the_keys_of_both_scenarios() {
 
 #[test]
 fn no_key_is_lost_above_or_below_another() {
-    let other = Draft::from(Scenario {
-        keys: ScenarioKeys {
-            name: Some("other".to_owned()),
-            ..ScenarioKeys::default()
-        },
-        ..Scenario::default()
-    });
+    let other = draft("name = 'other'");
     let by_their_keys = ["findings.", "hunt.", "sim."];
     for row in rows().filter(|row| row.name != "name") {
         let is_in_table = |table: &&str| row.name.starts_with(table);
@@ -62,16 +47,6 @@ fn no_key_is_lost_above_or_below_another() {
         assert_eq!(draft(&line).overlay(other.clone()), both, "{line}");
         assert_eq!(other.clone().overlay(draft(&line)), both, "{line}");
     }
-}
-
-#[test]
-fn an_overlay_keeps_a_hidden_table_that_cannot_be_read() {
-    let mut broken = Draft::default();
-    broken
-        .settings
-        .insert("scenario keys".to_owned(), "=".to_owned());
-    let both = Scenario::from_draft(broken.overlay(draft("value_size = 100")));
-    assert!(both.check_readable().is_err());
 }
 
 /// A line that gives a row's key this value, in the first of its tables.
@@ -88,7 +63,7 @@ fn line_of(row: &KeyRow, value: &str) -> String {
 }
 
 fn refusal(text: &str) -> String {
-    let error = Draft::from_toml(text).err();
+    let error = Scenario::from_toml(text).err();
     let error = error.map(|error| error.to_string()).unwrap_or_default();
     error.lines().last().unwrap_or_default().to_owned()
 }

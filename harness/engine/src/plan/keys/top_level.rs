@@ -2,7 +2,7 @@
 
 use super::drawn::{self, VALUE_SIZE_MAX};
 use super::limits::{self, CLIENTS_MAX, Limit};
-use super::row::{BY_ITS_KEYS, KeyRow, extend, keys, replace};
+use super::row::{KeyRow, extend, keys, replace};
 use super::shape::ValueShape::{
     self, Any, Boolean, Either, Fields, Integer, List, Map, MapOf, Number, Span, Table, Text, Word,
 };
@@ -13,7 +13,7 @@ use crate::cluster::site::SiteDelays;
 use crate::fault::FaultKind;
 use crate::labs::LabKind;
 use crate::plan::NODES_MAX;
-use crate::plan::spec::hunt_keys::SimKeys;
+use crate::plan::tables::hunt_keys::SimKeys;
 
 pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// what reports call the system; one line of up to 80 characters
@@ -272,9 +272,7 @@ pub(super) const TABLES: &[KeyRow] = keys! {
     /// [stays within](../how-it-works/hunting.md#what-the-scenario-bounds) the keys that you set
     "nemesis": Either(&[Text, Table]) = r#""kill-leader,halves""# {}
     /// what counts as a [finding](../how-it-works/findings.md)
-    "findings": Table = r#"{ panic = "finding" }"# {
-        overlay: BY_ITS_KEYS,
-    }
+    "findings": Table = r#"{ panic = "finding" }"# {}
     /// how faults [follow the failover](../how-it-works/timing.md#faults-follow-the-failover). A
     /// scenario without this table may be measured too
     "tempo": Table = "{ measured = true }" {
@@ -286,12 +284,9 @@ pub(super) const TABLES: &[KeyRow] = keys! {
         overlay: replace!(triggers),
     }
     /// what a hunt draws from, and what it looks past
-    "hunt": Table = r#"{ failover = "1s" }"# {
-        overlay: BY_ITS_KEYS,
-    }
+    "hunt": Table = r#"{ failover = "1s" }"# {}
     /// how the simulator treats its nodes
     "sim": Table = "{ audit = false }" {
-        overlay: BY_ITS_KEYS,
         ignored_by_lab: |spec, _| {
             !spec.lab_kind().is_simulated() && spec.keys.sim != SimKeys::default()
         },

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::{fewer, is_valid};
 use crate::fault::PlannedInjection;
-use crate::plan::{Plan, RunSpec};
+use crate::plan::Plan;
 
 /// Removing faults shortens the pauses between the rest to this, or to the plan's longest pause if
 /// that is longer.
@@ -52,38 +52,29 @@ impl AsRef<str> for CutKind {
 }
 
 /// Lists cut-down versions of a failing test plan, those most likely to still fail first. Each has
-/// a label for what was reduced. `plan` should end soon after its failure.
-pub fn likely_cuts(plan: &Plan) -> Vec<(&'static str, Plan)> {
-    let cuts = likely_cuts_with_kinds(plan).into_iter();
-    cuts.map(|(kind, cut)| (kind.label(), cut)).collect()
-}
-
-/// As [`likely_cuts`], with the kind of each cut in place of its label.
-#[doc(hidden)]
-pub fn likely_cuts_with_kinds(plan: &Plan) -> Vec<(CutKind, Plan)> {
-    // The spec is the same plan with its additional settings parsed.
-    let spec = RunSpec::of(plan);
+/// the kind of what was reduced. `plan` should end soon after its failure.
+pub fn likely_cuts(plan: &Plan) -> Vec<(CutKind, Plan)> {
     // Keys and clients can be reduced only if neither a script nor a program dictates the calls.
-    let generates_calls = plan.script.is_none() && spec.workload_program().is_none();
+    let generates_calls = plan.script.is_none() && plan.workload_program().is_none();
     let mut candidates = Vec::new();
 
     // Listed calls cannot follow the control of the majorities, which few findings need.
-    if spec.take_away().is_some() {
-        candidates.push((CutKind::Injections, spec.without_take_away()));
+    if plan.take_away().is_some() {
+        candidates.push((CutKind::Injections, plan.without_take_away()));
     }
 
     // Try the last few faults first, because they cause most failures.
-    for smaller in with_only_last_faults(&spec) {
+    for smaller in with_only_last_faults(plan) {
         candidates.push((CutKind::Injections, smaller));
     }
-    candidates.push((CutKind::Time, with_idle_time_trimmed(&spec)));
+    candidates.push((CutKind::Time, with_idle_time_trimmed(plan)));
     if generates_calls {
         let mut one_key = plan.clone();
         one_key.workload.keys = 1;
         candidates.push((CutKind::Keys, one_key));
     }
 
-    for smaller in without_each_chunk_of_faults(&spec) {
+    for smaller in without_each_chunk_of_faults(plan) {
         candidates.push((CutKind::Injections, smaller));
     }
     // Remove two nodes at once, so that a cluster of odd size stays odd.
@@ -108,7 +99,7 @@ pub fn likely_cuts_with_kinds(plan: &Plan) -> Vec<(CutKind, Plan)> {
 }
 
 /// Lists the plans that keep only the last faults: none, then one, two, four, and so on.
-fn with_only_last_faults(spec: &RunSpec) -> Vec<Plan> {
+fn with_only_last_faults(spec: &Plan) -> Vec<Plan> {
     let count = spec.injections.len();
     let mut plans = vec![with_only(spec, &|_| false)];
     for size in powers_of_two_below(count) {
@@ -118,12 +109,12 @@ fn with_only_last_faults(spec: &RunSpec) -> Vec<Plan> {
 }
 
 /// The plan with all of its faults, and without needless time around them.
-fn with_idle_time_trimmed(spec: &RunSpec) -> Plan {
+fn with_idle_time_trimmed(spec: &Plan) -> Plan {
     with_only(spec, &|_| true)
 }
 
 /// Lists the plans that lack a half of the faults, then a quarter, and so on. Early ones go first.
-fn without_each_chunk_of_faults(spec: &RunSpec) -> Vec<Plan> {
+fn without_each_chunk_of_faults(spec: &Plan) -> Vec<Plan> {
     let count = spec.injections.len();
     let mut plans = Vec::new();
     for size in powers_of_two_below(count).into_iter().rev() {
@@ -186,15 +177,13 @@ fn keep_valid_and_distinct(
 pub fn with_only_injections(plan: &Plan, numbers: &[u64]) -> Option<Plan> {
     let mut all = Vec::from_iter(&plan.injections);
     all.sort_by_key(|injection| injection.at);
-    let cut = with_only(&RunSpec::of(plan), &|index| {
-        numbers.contains(&all[index].id)
-    });
+    let cut = with_only(plan, &|index| numbers.contains(&all[index].id));
     let is_smaller = (1..all.len()).contains(&cut.injections.len());
     (is_smaller && is_valid(&cut)).then_some(cut)
 }
 
 /// The plan with the injections at some places only, and without the time that the others took.
-fn with_only(spec: &RunSpec, is_kept: &dyn Fn(usize) -> bool) -> Plan {
+fn with_only(spec: &Plan, is_kept: &dyn Fn(usize) -> bool) -> Plan {
     let plan: &Plan = spec;
     let mut all = plan.injections.clone();
     all.sort_by_key(|injection| injection.at);
@@ -209,7 +198,7 @@ fn with_only(spec: &RunSpec, is_kept: &dyn Fn(usize) -> bool) -> Plan {
         ..plan.clone()
     };
     // Listed calls and `updates_until` have fixed times, so the injections must not move.
-    if plan.script.is_some() || spec.keys().updates_until.is_some() {
+    if plan.script.is_some() || spec.keys.updates_until.is_some() {
         return cut;
     }
     let mut saved = Duration::ZERO;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::cluster::node::NodeName;
 use crate::fault::{Fault, Selector};
-use crate::plan::{Plan, PlannedCall, RunSpec};
+use crate::plan::{Plan, PlannedCall};
 
 /// The plan without its `number`-th node. The later nodes move up, faults leave it out, and its
 /// clients call its neighbour.
@@ -13,8 +13,7 @@ pub(super) fn without_node(plan: &Plan, number: u32) -> Option<Plan> {
         return None;
     }
     // The user's program may count on its nodes, and would fail for that reason without one.
-    let spec = RunSpec::of(plan);
-    if spec.workload_program().is_some() || spec.keys().own_test.check.is_some() {
+    if plan.workload_program().is_some() || plan.keys.own_test.check.is_some() {
         return None;
     }
 

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::fault::{Fault, FaultKind, PlannedInjection};
+use crate::plan::Scenario;
 use crate::plan::TargetInfo;
-use crate::plan::draft::Draft;
 
 fn target() -> TargetInfo {
     TargetInfo {
@@ -36,14 +36,14 @@ fn plan() -> Plan {
         key: Some(format!("k{}", number % 7)),
         value: Some(number.to_string()),
     });
-    let draft = Draft {
+    let draft = Scenario {
         seed: Some(1),
         injections: Some((1..8).map(|n| injection(n, n * 1_000, "n3")).collect()),
         script: Some(Script {
             probes: false,
             calls: calls.collect(),
         }),
-        ..Draft::default()
+        ..Scenario::default()
     };
     Plan::resolve(draft, &target()).expect("the plan is possible")
 }
@@ -189,7 +189,7 @@ fn a_node_less_renames_those_behind_it() {
         .map(ToString::to_string)
         .collect();
     assert_eq!(named, ["n4"]);
-    assert!(RunSpec::of(&fewer).validate().is_ok());
+    assert!(fewer.validate().is_ok());
 }
 
 #[test]
@@ -198,7 +198,7 @@ fn the_first_likely_cuts_keep_the_last_faults_and_begin_with_them_at_once() {
     plan.script = None;
     plan.time = Duration::from_secs(8);
     let cuts = likely_cuts(&plan);
-    let outline = |(_, cut): &(&str, Plan)| {
+    let outline = |(_, cut): &(CutKind, Plan)| {
         let times = cut
             .injections
             .iter()
@@ -227,7 +227,7 @@ fn likely_cuts_reach_any_two_faults_and_then_end() {
             script: None,
             ..plan()
         };
-        let shows = |(_, cut): &(&str, Plan)| has(cut, first_id) && has(cut, second_id);
+        let shows = |(_, cut): &(CutKind, Plan)| has(cut, first_id) && has(cut, second_id);
         for _ in 0..50 {
             let Some((_, cut)) = likely_cuts(&plan).into_iter().find(shows) else {
                 break;

@@ -3,11 +3,11 @@
 
 use super::invalid_injection;
 use crate::fault::Fault;
+use crate::plan::Plan;
 use crate::plan::PlanError;
-use crate::plan::spec::RunSpec;
 use crate::scenario::ServiceWord;
 
-impl RunSpec {
+impl Plan {
     pub(in crate::plan) fn check_unstored(&self) -> Result<(), PlanError> {
         self.check_percentages()?;
         self.check_spelling()?;
@@ -31,7 +31,7 @@ impl RunSpec {
     /// Refuses a word such as `{services.db.ip}`, which would reach the system as it stands.
     fn check_spelling(&self) -> Result<(), PlanError> {
         let mut texts = self.texts_of_own_test();
-        if let Some(system) = self.description() {
+        if let Some(system) = self.system.as_ref() {
             texts.push(system.to_toml());
         }
         for word in texts.iter().flat_map(|text| words_in_braces(text)) {
@@ -51,7 +51,7 @@ impl RunSpec {
     fn placeholder_like(&self, word: &str) -> Option<String> {
         let parts = Vec::from_iter(word.trim().split('.'));
         if let [.., name, part @ ("ip" | "port")] = parts[..]
-            && self.description()?.services.contains_key(name)
+            && self.system.as_ref()?.services.contains_key(name)
         {
             return Some(format!("service.{name}.{part}"));
         }
@@ -63,7 +63,7 @@ impl RunSpec {
 
     /// Refuses the placeholder of a service where no lab fills it in.
     fn check_places_of_services(&self) -> Result<(), PlanError> {
-        let Some(system) = self.description() else {
+        let Some(system) = self.system.as_ref() else {
             return Ok(());
         };
         let mut texts = self.texts_of_own_test();

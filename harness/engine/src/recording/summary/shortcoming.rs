@@ -6,7 +6,7 @@ use std::time::Duration;
 use testimony_core::Model;
 
 use super::{Recovery, RunSummary, Trouble, commits, idle_cuts, idle_losses};
-use crate::plan::{Plan, RunSpec, Script};
+use crate::plan::{Plan, Script};
 use crate::units::number::counted;
 use crate::units::span;
 
@@ -186,7 +186,7 @@ fn check_workload(summary: &RunSummary, plan: Option<&Plan>) -> Vec<Shortcoming>
         }
         // A run without a history may have only assertions, so the lab judges whether it has tested
         // enough.
-        if summary.mix.is_empty() && !RunSpec::of(plan).has_history() {
+        if summary.mix.is_empty() && !plan.has_history() {
             return Vec::new();
         }
     }

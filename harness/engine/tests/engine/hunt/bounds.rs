@@ -7,7 +7,7 @@ use std::time::Duration;
 use testimony_engine::hunt::Hunt;
 use testimony_engine::plan::Choices;
 use testimony_engine::{
-    Chance, Command, Draft, FaultKind, LabKind, Nanos, NemesisDraft, Plan, RunSpec, SpanRange,
+    Chance, Command, FaultKind, LabKind, Nanos, NemesisDraft, Plan, Scenario, SpanRange,
 };
 
 use crate::fixture::target;
@@ -94,7 +94,7 @@ fn scenario(chance: &mut Chance) -> String {
 }
 
 fn hunt(scenario: &str) -> Hunt {
-    let draft = Draft::from_toml(scenario).expect(scenario);
+    let draft = Scenario::from_toml(scenario).expect(scenario);
     let mut target = target();
     if draft.system.is_some() {
         target.name = "own".into();
@@ -105,14 +105,14 @@ fn hunt(scenario: &str) -> Hunt {
 }
 
 /// The first runs, and those of these seeds.
-fn plans(hunt: &Hunt, seeds: impl Iterator<Item = u64>) -> Vec<RunSpec> {
+fn plans(hunt: &Hunt, seeds: impl Iterator<Item = u64>) -> Vec<Plan> {
     let mut drafts = hunt.first_runs(0);
     drafts.extend(seeds.map(|seed| hunt.draft(seed).unwrap()));
-    let resolve = |draft| RunSpec::of(&Plan::resolve(draft, hunt.target()).unwrap());
+    let resolve = |draft| Plan::resolve(draft, hunt.target()).unwrap();
     drafts.into_iter().map(resolve).collect()
 }
 
-fn carry_out(plan: &RunSpec) -> Outcome {
+fn carry_out(plan: &Plan) -> Outcome {
     let is_real = !LabKind::of(&plan.lab).is_simulated();
     let options = Options {
         real: is_real.then(Real::default),
@@ -235,7 +235,7 @@ fn no_run_of_a_hunt_goes_beyond_what_its_scenario_says_of_faults() {
     for case in prerequisites::seeds(48) {
         let chance = &mut Chance::new(case, "scenarios");
         let scenario = scenario(chance);
-        let nemesis = Draft::from_toml(&scenario).unwrap().nemesis;
+        let nemesis = Scenario::from_toml(&scenario).unwrap().nemesis;
         let nemesis = nemesis.unwrap_or_default();
         let first_seed = chance.below(1_000);
         let plans = plans(&hunt(&scenario), first_seed..first_seed + 10);
@@ -243,7 +243,7 @@ fn no_run_of_a_hunt_goes_beyond_what_its_scenario_says_of_faults() {
         for (place, plan) in plans.iter().enumerate() {
             let context = format!("seed {} of\n{scenario}", plan.seed);
             assert_within(&nemesis, &planned(plan), &context);
-            for trigger in &plan.keys().triggers {
+            for trigger in &plan.keys.triggers {
                 for strike in &trigger.strike {
                     let allowed = lengths(&nemesis, strike.kind(), &context);
                     let is_instant = strike.kind().asks_an_operator();
@@ -251,7 +251,7 @@ fn no_run_of_a_hunt_goes_beyond_what_its_scenario_says_of_faults() {
                     assert!(is_within || is_instant, "{trigger:?} in {context}");
                 }
             }
-            let mut prolonged = plan.keys().tempo.iter().flat_map(|tempo| &tempo.until);
+            let mut prolonged = plan.keys.tempo.iter().flat_map(|tempo| &tempo.until);
             let is_free = |kind| lengths(&nemesis, kind, &context).max == Duration::MAX;
             assert!(prolonged.all(|(kind, _)| is_free(*kind)), "{context}");
             if place == tried {
@@ -274,11 +274,11 @@ fn a_scenario_that_lists_its_injections_gets_no_other_faults() {
     for keys in ["lab = 'sim'", "lab = 'netns'", "lab = 'virtual'\nnodes = 1"] {
         let hunt = hunt(&format!("{keys}\n{LISTED}"));
         assert_eq!(hunt.fault_kinds(), [FaultKind::PauseOne]);
-        let usual = Draft::from_toml(&format!("seed = 0\n{keys}\n{LISTED}")).unwrap();
+        let usual = Scenario::from_toml(&format!("seed = 0\n{keys}\n{LISTED}")).unwrap();
         let usual = Plan::resolve(usual, hunt.target()).unwrap();
         for plan in plans(&hunt, 0..20) {
             assert_eq!(plan.injections, usual.injections, "{keys}");
-            assert_eq!(plan.keys().triggers, [], "{keys}");
+            assert_eq!(plan.keys.triggers, [], "{keys}");
             assert_eq!(plan.nodes, usual.nodes, "{keys}");
         }
     }
@@ -294,7 +294,7 @@ fn the_triggers_of_a_scenario_strike_as_they_were_written_beside_the_chains() {
         ));
         let mut chained_strikes = 0;
         for plan in plans(&hunt, 0..10) {
-            let (own, added) = plan.keys().triggers.split_first().unwrap();
+            let (own, added) = plan.keys.triggers.split_first().unwrap();
             assert!(!own.chain && added.iter().all(|trigger| trigger.chain));
             let faults = carried_out(&carry_out(&plan));
             let is_pause = |fault: &&Occurrence| fault.kind == FaultKind::PauseOne;
@@ -317,8 +317,8 @@ fn a_backlog_lasts_as_long_as_a_fault_may_and_is_left_out_if_that_is_too_brief()
             &hunt(&format!("nemesis.kinds = ['kill-one']\n{keys}")),
             0..20,
         );
-        let has_backlog = |plan: &RunSpec| {
-            let mut triggers = plan.keys().triggers.iter();
+        let has_backlog = |plan: &Plan| {
+            let mut triggers = plan.keys.triggers.iter();
             triggers.any(|trigger| trigger.until.is_some())
         };
         Vec::from_iter(plans.into_iter().filter(has_backlog))

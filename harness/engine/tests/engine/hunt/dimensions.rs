@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testimony_engine::hunt::Hunt;
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, Plan, RunSpec};
+use testimony_engine::{Plan, Scenario};
 
 use super::plan;
 use crate::fixture::target;
@@ -13,22 +13,22 @@ use crate::fixture::target;
 fn hunt_in(lab: &str, keys: &str) -> Hunt {
     let mut target = target();
     target.labs = vec![lab.into()];
-    Hunt::new(Draft::from_toml(keys).unwrap(), target, Choices::new()).unwrap()
+    Hunt::new(Scenario::from_toml(keys).unwrap(), target, Choices::new()).unwrap()
 }
 
-fn update_percent(plan: &RunSpec) -> u64 {
+fn update_percent(plan: &Plan) -> u64 {
     let mix = plan.workload.mix;
     let total: u32 = mix.weights().iter().map(|(_, weight)| weight).sum();
     (100 * (total - mix.read) / total).into()
 }
 
-fn updates(plan: &RunSpec) -> u64 {
+fn updates(plan: &Plan) -> u64 {
     u64::from(plan.rate) * plan.time.as_secs() * update_percent(plan) / 100
 }
 
 /// The extremes that a run with triggers has, each with its dimension.
-fn extremes(plan: &RunSpec, failover: Duration) -> Vec<(&'static str, &'static str)> {
-    let triggers = &plan.keys().triggers;
+fn extremes(plan: &Plan, failover: Duration) -> Vec<(&'static str, &'static str)> {
+    let triggers = &plan.keys.triggers;
     let Some(first) = triggers.first().filter(|first| first.until.is_none()) else {
         return Vec::new();
     };
@@ -71,18 +71,17 @@ fn each_extreme_meets_each_extreme_of_the_other_dimensions() {
 fn an_early_seed_has_the_load_of_a_plain_run_and_a_later_one_far_more_updates() {
     for (lab, early, later) in [("virtual", 4, 40), ("process", 4, 40), ("sim", 20, 80)] {
         let hunt = hunt_in(lab, "");
-        let usual = Draft::from_toml("seed = 1").unwrap();
-        let usual = RunSpec::of(&Plan::resolve(usual, hunt.target()).unwrap());
+        let usual = Scenario::from_toml("seed = 1").unwrap();
+        let usual = Plan::resolve(usual, hunt.target()).unwrap();
 
-        let is_like_usual = |plan: RunSpec| {
+        let is_like_usual = |plan: Plan| {
             let has_load = plan.rate == usual.rate && plan.workload == usual.workload;
-            has_load && plan.time >= usual.time && plan.keys().calm_rate.is_none()
+            has_load && plan.time >= usual.time && plan.keys.calm_rate.is_none()
         };
         assert!((0..early).any(|seed| is_like_usual(plan(&hunt, seed))));
 
-        let is_far_beyond = |plan: RunSpec| {
-            updates(&plan) >= 3 * updates(&usual) && plan.keys().calm_rate.is_none()
-        };
+        let is_far_beyond =
+            |plan: Plan| updates(&plan) >= 3 * updates(&usual) && plan.keys.calm_rate.is_none();
         assert!(!(0..20).any(|seed| is_far_beyond(plan(&hunt, seed))));
         assert!((0..2 * later).any(|seed| is_far_beyond(plan(&hunt, seed))));
     }
@@ -99,7 +98,7 @@ fn no_extreme_changes_what_the_scenario_sets() {
             assert_eq!((plan.time.as_secs(), plan.rate), (9, 30), "{seed}");
             assert_eq!(update_percent(&plan), 50, "{seed}");
             assert!(plan.fault_kinds().next().is_some(), "{seed}");
-            for trigger in &plan.keys().triggers {
+            for trigger in &plan.keys.triggers {
                 let millis = trigger.duration.min.as_millis()..=trigger.duration.max.as_millis();
                 assert!(*millis.start() >= 400 && *millis.end() <= 900, "{seed}");
             }

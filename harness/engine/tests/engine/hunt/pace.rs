@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use testimony_engine::hunt::{Hunt, Promises};
 use testimony_engine::plan::Choices;
-use testimony_engine::{Draft, FaultKind, Nanos, Plan, RunSpec};
+use testimony_engine::{FaultKind, Nanos, Plan, Scenario};
 use testimony_history::{Function, Model};
 
 use super::plan;
@@ -17,7 +17,12 @@ fn virtual_hunt(scenario: &str) -> Hunt {
     target.labs = vec!["virtual".into(), "process".into()];
     target.models.extend([Model::Txn, Model::Watch]);
     target.settings.insert("election".into(), "500".into());
-    Hunt::new(Draft::from_toml(scenario).unwrap(), target, Choices::new()).unwrap()
+    Hunt::new(
+        Scenario::from_toml(scenario).unwrap(),
+        target,
+        Choices::new(),
+    )
+    .unwrap()
 }
 
 fn run_plan(plan: &Plan) -> Outcome {
@@ -32,7 +37,7 @@ fn run_plan(plan: &Plan) -> Outcome {
 }
 
 fn run(scenario: &str) -> Outcome {
-    run_plan(&Plan::resolve(Draft::from_toml(scenario).unwrap(), &target()).unwrap())
+    run_plan(&Plan::resolve(Scenario::from_toml(scenario).unwrap(), &target()).unwrap())
 }
 
 fn calls_in(outcome: &Outcome, from: Nanos, to: Nanos) -> usize {
@@ -68,7 +73,7 @@ fn most_runs_have_a_calm_rate_unless_the_lab_or_the_scenario_needs_an_even_load(
     let calm_runs = |scenario| {
         let hunt = virtual_hunt(scenario);
         (0..20)
-            .filter(|seed| plan(&hunt, *seed).keys().calm_rate.is_some())
+            .filter(|seed| plan(&hunt, *seed).keys.calm_rate.is_some())
             .count()
     };
     // Two runs are dealt an even load. Those with the rate of `run`, a backlog or the least share
@@ -111,7 +116,7 @@ fn no_schedule_ends_after_two_faults() {
         let hunt = virtual_hunt(scenario);
         for seed in 0..Hunt::ROUND {
             let plan = plan(&hunt, seed);
-            let is_thin = plan.keys().triggers.is_empty() && matches!(plan.injections.len(), 1 | 2);
+            let is_thin = plan.keys.triggers.is_empty() && matches!(plan.injections.len(), 1 | 2);
             assert!(!is_thin, "{scenario}: {}", hunt.describe(seed));
         }
     }
@@ -124,7 +129,7 @@ fn triggers_inject_more_than_two_faults_although_elections_are_slow() {
     );
     for seed in 0..20 {
         let plan = plan(&hunt, seed);
-        if plan.keys().triggers.is_empty() {
+        if plan.keys.triggers.is_empty() {
             continue;
         }
         let faults = run_plan(&plan).summary.all_injections().verified;
@@ -137,15 +142,15 @@ fn a_calm_run_without_a_leader_takes_every_chance_to_begin_an_episode() {
     let mut target = target();
     target.labs = vec!["virtual".into()];
     target.leaderless = true;
-    let draft = Draft::from_toml("nemesis = 'pause-one'").unwrap();
+    let draft = Scenario::from_toml("nemesis = 'pause-one'").unwrap();
     let hunt = Hunt::new(draft, target, Choices::new()).unwrap();
 
     let mut percents = BTreeSet::new();
     for seed in 0..Hunt::ROUND {
         let plan = plan(&hunt, seed);
-        for trigger in &plan.keys().triggers {
+        for trigger in &plan.keys.triggers {
             let begins_episodes = trigger.awaits.is_some();
-            if begins_episodes && plan.keys().calm_rate.is_some() {
+            if begins_episodes && plan.keys.calm_rate.is_some() {
                 percents.insert(trigger.percent);
             }
         }
@@ -159,7 +164,7 @@ fn slow_elections_lengthen_the_long_cuts_but_not_the_run_without_faults() {
     let long_cuts: Vec<_> = (0..20)
         .filter(|seed| hunt.describe(*seed) == "long cuts")
         .map(|seed| plan(&hunt, seed))
-        .filter(|plan| plan.keys().calm_rate.is_some())
+        .filter(|plan| plan.keys.calm_rate.is_some())
         .collect();
     assert!(!long_cuts.is_empty());
     assert!(long_cuts.iter().all(|plan| plan.injections.len() >= 3));
@@ -176,8 +181,8 @@ fn the_runs_that_measure_the_failover_have_a_calm_rate_in_virtual_time() {
         let drafts = hunt.first_runs(0);
         assert_eq!(drafts.len(), 2);
         for draft in drafts {
-            let plan = RunSpec::of(&Plan::resolve(draft, hunt.target()).unwrap());
-            assert_eq!(plan.keys().calm_rate.is_some(), is_calm, "{scenario}");
+            let plan = Plan::resolve(draft, hunt.target()).unwrap();
+            assert_eq!(plan.keys.calm_rate.is_some(), is_calm, "{scenario}");
         }
     }
 }
@@ -211,8 +216,8 @@ fn a_backlog_is_filled_by_writes() {
 #[test]
 fn watches_and_transactions_meet_a_backlog() {
     let hunt = virtual_hunt("hunt.backlog = 100");
-    let has_backlog = |plan: &RunSpec| {
-        plan.keys()
+    let has_backlog = |plan: &Plan| {
+        plan.keys
             .triggers
             .iter()
             .any(|trigger| trigger.until.is_some())
@@ -239,10 +244,9 @@ fn some_runs_keep_the_servers_own_timeouts_and_have_longer_faults() {
         let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
         if plan.settings["election"] == "1000" {
             own += 1;
-            let spec = RunSpec::of(&plan);
-            let has_faults = spec.fault_kinds().next().is_some();
+            let has_faults = plan.fault_kinds().next().is_some();
             assert!(seed >= 4, "the first seeds are quick");
-            assert!(!has_faults || spec.longest_fault().as_secs() >= 2, "{seed}");
+            assert!(!has_faults || plan.longest_fault().as_secs() >= 2, "{seed}");
         }
     }
     assert!((3..=6).contains(&own), "{own}");
@@ -254,7 +258,7 @@ fn a_run_of_watches_has_subscribers_on_every_node() {
     let mut with_watches = 0;
     for seed in 0..2 * Hunt::ROUND {
         let plan = Plan::resolve(hunt.draft(seed).unwrap(), hunt.target()).unwrap();
-        let subscribers = RunSpec::of(&plan).keys().subscribers;
+        let subscribers = plan.keys.subscribers;
         match plan.workload.name.name() {
             "watch" => with_watches += 1,
             "stream" => {}

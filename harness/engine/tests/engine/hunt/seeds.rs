@@ -7,7 +7,7 @@ use std::fmt::Write;
 
 use testimony_engine::hunt::{Hunt, Promises};
 use testimony_engine::plan::Choices;
-use testimony_engine::{Chance, Draft, FaultKind, Plan};
+use testimony_engine::{Chance, FaultKind, Plan, Scenario};
 use testimony_history::Model;
 
 use crate::fixture::target;
@@ -31,7 +31,7 @@ const NARROW: [&str; 10] = [
 ];
 
 fn hunt(scenario: &str) -> Hunt {
-    let draft = Draft::from_toml(scenario).expect(scenario);
+    let draft = Scenario::from_toml(scenario).expect(scenario);
     let mut target = target();
     target.labs = Vec::from(["process", "sim", "netns", "virtual"].map(String::from));
     target.models.extend([Model::Txn, Model::Watch]);

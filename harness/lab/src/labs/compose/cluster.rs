@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
-use testimony_engine::{Cluster, ClusterNode, NodeName, NodeStatus, RunSpec, Target, span};
+use testimony_engine::{Cluster, ClusterNode, NodeName, NodeStatus, Plan, Target, span};
 use tokio::time::{sleep, timeout};
 
 use super::client_port::ClientPort;
@@ -46,7 +46,7 @@ impl ContainerCluster {
     /// Describes the containers of a Docker Compose project, without starting them. Some of its
     /// services are nodes of the system under test, and the others only support those.
     pub(super) fn new(
-        plan: &RunSpec,
+        plan: &Plan,
         target: Arc<dyn Target>,
         mut project: Project,
         context: Arc<ContainerContext>,
@@ -247,7 +247,7 @@ impl ContainerCluster {
 
 /// Describes a container for each replica of each service.
 fn describe_containers(
-    plan: &RunSpec,
+    plan: &Plan,
     project: &Project,
     context: &Arc<ContainerContext>,
     folder: &Folder,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 
 use serde_json::json;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::scenario::secrets::Secrets;
 
 use super::engine::{ComposeProgram, Engine};
@@ -45,9 +45,9 @@ impl ResolvedFile {
     /// # Errors
     /// If the container engine or Compose is missing, or the project cannot be isolated from the
     /// machine's other containers and files.
-    pub fn of(plan: &RunSpec) -> Result<Self, PreflightError> {
-        let compose_section = plan.keys().compose.as_ref().ok_or_else(missing_section)?;
-        let system_section = plan.description().ok_or_else(missing_section)?;
+    pub fn of(plan: &Plan) -> Result<Self, PreflightError> {
+        let compose_section = plan.keys.compose.as_ref().ok_or_else(missing_section)?;
+        let system_section = plan.system.as_ref().ok_or_else(missing_section)?;
         let secrets = secrets_of(plan).map_err(|error| PreflightError::File(error.to_string()))?;
         let variables = plan.variables_with(&secrets);
 
@@ -115,8 +115,8 @@ fn missing_section() -> PreflightError {
 }
 
 /// The image of `[system.upgrade]` with its variables substituted, if the plan has one.
-fn upgrade_image(plan: &RunSpec, variables: &BTreeMap<String, String>) -> Option<String> {
-    let system = plan.description()?;
+fn upgrade_image(plan: &Plan, variables: &BTreeMap<String, String>) -> Option<String> {
+    let system = plan.system.as_ref()?;
     let image = system.upgrade.as_ref()?.image.as_ref()?;
     Some(image.filled_text(variables, |_| String::new()))
 }

@@ -3,7 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::scenario::{External, UserFault};
 
 use super::*;
@@ -29,10 +29,9 @@ fn external_injections(
     let target = Fake::default();
     let (fatal_errors, _) = tokio::sync::mpsc::unbounded_channel();
     let folder = Folder::create(folder.path(), &[]).unwrap();
-    let draft = testimony_engine::Draft::from_toml("seed = 1").unwrap();
+    let draft = testimony_engine::Scenario::from_toml("seed = 1").unwrap();
     let mut plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
     plan.external = Some(external);
-    let plan = RunSpec::of(&plan);
     let host = LabHost::attach(&plan, &target, launcher(), &folder, fatal_errors).unwrap();
     let shell = Some(Arc::clone(&host.shell));
     let lab: Arc<dyn Lab> = Arc::new(ExternalCluster::new(&plan, Arc::new(target), host).unwrap());

@@ -5,9 +5,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use testimony_engine::{
-    ClientPlace, Cluster, ClusterNode, NodeName, NodeStatus, Plan, RunSpec, Target,
-};
+use testimony_engine::{ClientPlace, Cluster, ClusterNode, NodeName, NodeStatus, Plan, Target};
 use tokio::net::TcpStream;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, mpsc};
 
@@ -62,7 +60,7 @@ impl LocalCluster {
     /// Prepares a test cluster on this machine, without starting any node. Nodes that later exit
     /// unexpectedly are reported on `deaths`.
     pub(crate) async fn build(
-        plan: &RunSpec,
+        plan: &Plan,
         target: Arc<dyn Target>,
         launcher: Launcher,
         folder: &Folder,
@@ -101,7 +99,7 @@ impl LocalCluster {
         // Start the thread that spawns the nodes through the `launcher` executable. A lack of
         // threads is reported like a lack of ports.
         let spawner = Spawner::for_plan(launcher, plan).map_err(LabError::Network)?;
-        let settings = plan.keys();
+        let settings = &plan.keys;
         Ok(LocalCluster {
             cluster,
             nodes: Nodes::new(spawner, launch_specs, deaths),
@@ -185,7 +183,7 @@ fn node_environment(
 }
 
 /// Chooses a spare port for a node, besides those for its peers and its clients.
-fn choose_extra_port(plan: &RunSpec, reserved_ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
+fn choose_extra_port(plan: &Plan, reserved_ports: &mut Vec<ReservedPort>) -> io::Result<u16> {
     if plan.has_addresses() {
         return Ok(EXTRA_PORT);
     }
@@ -196,7 +194,7 @@ fn choose_extra_port(plan: &RunSpec, reserved_ports: &mut Vec<ReservedPort>) -> 
 
 /// Whether to restart a node that hangs after a disk fault. A scenario that looks for stalls needs
 /// it left alone.
-fn should_restart_silent_nodes(plan: &RunSpec) -> bool {
+fn should_restart_silent_nodes(plan: &Plan) -> bool {
     plan.system.is_none() || !plan.behaviours().examines_stalls
 }
 
@@ -221,11 +219,7 @@ struct ListenAddresses {
 }
 
 /// Builds the network of the plan's lab, and assigns addresses to the nodes and then the services.
-async fn build_network(
-    plan: &RunSpec,
-    folder: &Folder,
-    clock: Clock,
-) -> io::Result<ClusterNetwork> {
+async fn build_network(plan: &Plan, folder: &Folder, clock: Clock) -> io::Result<ClusterNetwork> {
     let names = [plan.node_names(), plan.service_names()].concat();
     let lab_traits = plan.lab_kind().row();
     if lab_traits.has_addresses {
@@ -239,7 +233,7 @@ async fn build_network(
 
 /// Builds the network of the netns lab, which joins the nodes by a Linux bridge.
 async fn build_bridge_network(
-    plan: &RunSpec,
+    plan: &Plan,
     names: &[NodeName],
     folder: &Folder,
 ) -> io::Result<ClusterNetwork> {
@@ -255,7 +249,7 @@ async fn build_bridge_network(
 
 /// Builds the network of the virtual lab, where the sandbox's supervisor carries the bytes.
 fn build_virtual_network(
-    plan: &RunSpec,
+    plan: &Plan,
     names: &[NodeName],
     folder: &Folder,
     clock: Clock,
@@ -275,7 +269,7 @@ fn build_virtual_network(
 
 /// Builds the network of the process lab, where a node reaches each peer through a TCP proxy.
 async fn build_proxy_network(
-    plan: &RunSpec,
+    plan: &Plan,
     names: &[NodeName],
     folder: &Folder,
 ) -> io::Result<ClusterNetwork> {
@@ -300,7 +294,7 @@ async fn build_proxy_network(
 /// Chooses where each node listens. A node without an address of its own gets two free ports, whose
 /// reservations are added to `ports`.
 fn listen_addresses(
-    plan: &RunSpec,
+    plan: &Plan,
     names: &[NodeName],
     ports: &mut Vec<ReservedPort>,
     own_address: impl Fn(&NodeName) -> Option<IpAddr>,

@@ -11,7 +11,7 @@ use std::{fs, io};
 use testimony_engine::labs::Capability;
 use testimony_engine::power::RuleEffect;
 use testimony_engine::trigger::{CallPattern, EventPattern, NodeEvent};
-use testimony_engine::{DiskRule, FaultKind, NodeName, RunSpec};
+use testimony_engine::{DiskRule, FaultKind, NodeName, Plan};
 use tokio::task::spawn_blocking;
 
 use crate::lab::events::EventSink;
@@ -35,7 +35,7 @@ pub(crate) struct Equipment {
 }
 
 /// The seed of the switch's decisions on packets, if the plan needs a switch.
-pub(crate) fn switch_seed(plan: &RunSpec) -> Option<u64> {
+pub(crate) fn switch_seed(plan: &Plan) -> Option<u64> {
     let treats = |kind| {
         matches!(
             kind,
@@ -47,19 +47,19 @@ pub(crate) fn switch_seed(plan: &RunSpec) -> Option<u64> {
         )
     };
     // Only the switch sees what nodes send. Without it, triggers still have the other events.
-    let machine_has_switch = !plan.keys().left_out.iter().copied().any(treats);
-    let awaits_sends = machine_has_switch && !plan.keys().triggers.is_empty();
+    let machine_has_switch = !plan.keys.left_out.iter().copied().any(treats);
+    let awaits_sends = machine_has_switch && !plan.keys.triggers.is_empty();
     (has_fault(plan, treats) || awaits_sends).then_some(plan.seed)
 }
 
-fn has_fault(plan: &RunSpec, which: impl Fn(FaultKind) -> bool) -> bool {
+fn has_fault(plan: &Plan, which: impl Fn(FaultKind) -> bool) -> bool {
     plan.fault_kinds().any(which)
 }
 
 impl Equipment {
     /// Mounts the disks and starts the sync supervisors that the plan needs, if its lab supports
     /// disk faults.
-    pub(crate) fn set_up(plan: &RunSpec, folder: &Folder) -> io::Result<Self> {
+    pub(crate) fn set_up(plan: &Plan, folder: &Folder) -> io::Result<Self> {
         let mut equipment = Equipment::default();
         if !plan.lab_kind().can(Capability::Disks) {
             return Ok(equipment);
@@ -72,7 +72,7 @@ impl Equipment {
             }
         }
 
-        let disk_rules = &plan.keys().disk;
+        let disk_rules = &plan.keys.disk;
         if !disk_rules.is_empty() {
             equipment.effects_file = Some(folder.file(RuleEffect::FILE));
         }
@@ -88,8 +88,8 @@ impl Equipment {
     }
 
     /// Starts a supervisor for each node, which intercepts system calls such as `fsync`.
-    fn start_supervisors(&mut self, plan: &RunSpec, folder: &Folder) -> io::Result<()> {
-        let disk_rules = &plan.keys().disk;
+    fn start_supervisors(&mut self, plan: &Plan, folder: &Folder) -> io::Result<()> {
+        let disk_rules = &plan.keys.disk;
         // To discard unsynced data, the supervisor has to track what is durable.
         let tracks_durability = loses_unsynced_data(plan);
 
@@ -244,16 +244,16 @@ impl Equipment {
 }
 
 /// Whether the plan has a fault of a whole file system, which must spare the machine's own.
-fn needs_private_disks(plan: &RunSpec) -> bool {
+fn needs_private_disks(plan: &Plan) -> bool {
     has_fault(plan, |kind| {
         matches!(kind, FaultKind::FullDisk | FaultKind::ReadOnlyDisk)
     })
 }
 
 /// The system calls that the plan's `before` triggers wait for.
-fn calls_awaited_by_triggers(plan: &RunSpec) -> Vec<CallPattern> {
+fn calls_awaited_by_triggers(plan: &Plan) -> Vec<CallPattern> {
     let mut calls = Vec::new();
-    for trigger in &plan.keys().triggers {
+    for trigger in &plan.keys.triggers {
         if let EventPattern::Before(pattern) = &trigger.on {
             calls.push(pattern.clone());
         }
@@ -262,11 +262,11 @@ fn calls_awaited_by_triggers(plan: &RunSpec) -> Vec<CallPattern> {
 }
 
 /// Whether a fault or a trigger of the plan has to see the nodes' calls of `fsync`.
-fn needs_sync_interception(plan: &RunSpec) -> bool {
+fn needs_sync_interception(plan: &Plan) -> bool {
     let delays_or_fails_syncs = has_fault(plan, |kind| {
         matches!(kind, FaultKind::SlowDisk | FaultKind::DiskFailure)
     });
-    let triggers = &plan.keys().triggers;
+    let triggers = &plan.keys.triggers;
     let awaits_syncs = triggers
         .iter()
         .any(|trigger| trigger.on == EventPattern::Sync);
@@ -274,15 +274,15 @@ fn needs_sync_interception(plan: &RunSpec) -> bool {
 }
 
 /// Whether the plan has a fault that counts only if a write of the node has failed.
-fn needs_write_interception(plan: &RunSpec) -> bool {
+fn needs_write_interception(plan: &Plan) -> bool {
     has_fault(plan, |kind| {
         matches!(kind, FaultKind::WriteFailure | FaultKind::FullDisk)
     })
 }
 
 /// Whether the plan has a fault that discards data which a node has written but not synced.
-fn loses_unsynced_data(plan: &RunSpec) -> bool {
-    let failed_syncs_drop_pages = plan.keys().disk.has(DiskRule::FailedSyncs)
+fn loses_unsynced_data(plan: &Plan) -> bool {
+    let failed_syncs_drop_pages = plan.keys.disk.has(DiskRule::FailedSyncs)
         && has_fault(plan, |kind| kind == FaultKind::DiskFailure);
     has_fault(plan, FaultKind::is_of_power) || failed_syncs_drop_pages
 }

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use testimony_engine::scenario::Setup;
-use testimony_engine::{ClusterNode, NodeName, RunSpec, span};
+use testimony_engine::{ClusterNode, NodeName, Plan, span};
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -41,12 +41,12 @@ impl LocalServices {
     /// Prepares the services that the nodes depend on, such as a database, without starting them.
     /// `endpoints` has their addresses, in order. Returns `None` if the plan has no services.
     pub(super) fn new(
-        plan: &RunSpec,
+        plan: &Plan,
         endpoints: &[ClusterNode],
         network: &dyn Network,
         launcher: &Launcher,
     ) -> io::Result<Option<Self>> {
-        let system = match plan.description() {
+        let system = match &plan.system {
             Some(system) if !system.services.is_empty() => system,
             _ => return Ok(None),
         };

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, ProcessId, RunSpec,
-    WorkloadKind,
+    Action, BoxFuture, Client, ClientOptions, NodeName, NodeStatus, Plan, ProcessId, WorkloadKind,
 };
 use tokio::task::JoinHandle;
 
@@ -44,7 +43,7 @@ impl MaelstromLab {
     /// Builds a test cluster whose nodes exchange messages through a simulated network. No node is
     /// started yet. Must be called within a Tokio runtime.
     pub(crate) fn new(
-        plan: &RunSpec,
+        plan: &Plan,
         launcher: Launcher,
         folder: &Folder,
         channels: RunChannels,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
-use testimony_engine::{Action, Draft, Fault, Flaws, Link, NodeName, Plan, RunSpec};
+use testimony_engine::{Action, Fault, Flaws, Link, NodeName, Plan, Scenario};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -39,12 +39,12 @@ struct Scene {
 }
 
 async fn scene(script: &str) -> Scene {
-    let draft = Draft {
+    let draft = Scenario {
         seed: Some(1),
         nodes: Some(3),
         program: Some(vec!["sh".into(), "-c".into(), script.into()]),
         nemesis: Some(testimony_engine::NemesisDraft::only([])),
-        ..Draft::default()
+        ..Scenario::default()
     };
     let plan = Plan::resolve(draft, &info()).unwrap();
     let files = tempfile::tempdir().unwrap();
@@ -56,8 +56,7 @@ async fn scene(script: &str) -> Scene {
         deaths,
         fatal_errors: sender,
     };
-    let cluster =
-        Arc::new(MaelstromLab::new(&RunSpec::of(&plan), launcher(), &folder, notes).unwrap());
+    let cluster = Arc::new(MaelstromLab::new(&plan, launcher(), &folder, notes).unwrap());
     cluster.start().await.unwrap();
     Scene {
         faults: Injections::new(Arc::clone(&cluster) as _, DEADLINE),
@@ -317,7 +316,7 @@ fn messages_are_doubled_only_if_that_is_asked_for() {
     let doubled = |nemesis: &str| {
         let flaws = (0..40).flat_map(|seed| {
             let text = format!("seed = {seed}\nprogram = [\"./node\"]\n{nemesis}");
-            let plan = Plan::resolve(Draft::from_toml(&text).unwrap(), &info()).unwrap();
+            let plan = Plan::resolve(Scenario::from_toml(&text).unwrap(), &info()).unwrap();
             let faults = plan.injections.into_iter().map(|planned| planned.fault);
             faults.filter_map(|fault| match fault {
                 Fault::Lossy { flaws, .. } => Some(flaws),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::{
-    Action, Draft, Fault, FaultKind, Link, NodeName, Plan, PlannedInjection, RunSpec, Target,
+    Action, Fault, FaultKind, Link, NodeName, Plan, PlannedInjection, Scenario, Target,
 };
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -53,11 +53,11 @@ impl Scene {
     async fn with(kinds: &[FaultKind]) -> Scene {
         let folder = tempfile::tempdir().unwrap();
         let target = Arc::new(Fake::default()) as Arc<dyn Target>;
-        let draft = Draft {
+        let draft = Scenario {
             seed: Some(1),
             nodes: Some(3),
             lab: Some(super::LAB.to_owned()),
-            ..Draft::default()
+            ..Scenario::default()
         };
         let mut plan = Plan::resolve(draft, &target.info()).unwrap();
         let planned = |kind: &FaultKind| PlannedInjection {
@@ -70,16 +70,9 @@ impl Scene {
         plan.injections = kinds.iter().map(planned).collect();
         let files = Folder::create(folder.path(), &plan.node_names()).unwrap();
         let (notes, _) = mpsc::unbounded_channel();
-        let site = LocalCluster::build(
-            &RunSpec::of(&plan),
-            target,
-            launcher(),
-            &files,
-            notes,
-            Clock::start(),
-        )
-        .await
-        .unwrap();
+        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
+            .await
+            .unwrap();
         let site = Arc::new(site);
         let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
         for node in site.nodes.names() {

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 
 use rustix::process::Signal;
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::scenario::secrets::Secrets;
 use tokio::sync::oneshot;
 
@@ -106,7 +106,7 @@ impl Spawner {
     }
 
     /// A spawner whose children get the plan's variables and secrets, and have their logs redacted.
-    pub(crate) fn for_plan(launcher: Launcher, plan: &RunSpec) -> io::Result<Self> {
+    pub(crate) fn for_plan(launcher: Launcher, plan: &Plan) -> io::Result<Self> {
         let secrets = secrets_of(plan)?;
         Ok(Spawner {
             starts: plan.reads_assertions().then(Mutex::default),
@@ -202,7 +202,7 @@ fn send_or_kill(started: io::Result<Started>, caller: oneshot::Sender<io::Result
 }
 
 /// The plan's secrets, with the values that it holds or else those of the environment.
-pub(crate) fn secrets_of(plan: &RunSpec) -> io::Result<Secrets> {
+pub(crate) fn secrets_of(plan: &Plan) -> io::Result<Secrets> {
     let secrets = plan.secrets(&|name| std::env::var(name).ok());
     secrets.map_err(io::Error::other)
 }

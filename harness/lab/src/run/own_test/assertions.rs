@@ -11,7 +11,7 @@ use serde_json::{Deserializer, Value as Json};
 use testimony_engine::finding::own::Assertions;
 use testimony_engine::finding::{Finding, FindingKind, Monitor};
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{ClientPlace, Nanos, NodeName, RunSpec};
+use testimony_engine::{ClientPlace, Nanos, NodeName, Plan};
 
 use crate::lab::error::LabError;
 use crate::os::process::{assertion_files, secrets_of};
@@ -53,7 +53,7 @@ struct AssertionFile {
 }
 
 impl AssertionWatch {
-    pub(in crate::run) fn new(plan: &RunSpec, folder: &Folder) -> Self {
+    pub(in crate::run) fn new(plan: &Plan, folder: &Folder) -> Self {
         let writers = if plan.reads_assertions() {
             AssertingProgram::all_of(plan, folder)
         } else {
@@ -220,8 +220,8 @@ impl AssertingProgram {
         }
     }
 
-    fn all_of(plan: &RunSpec, folder: &Folder) -> Vec<Self> {
-        let has_client = plan.description().is_some_and(|own| own.client.is_some());
+    fn all_of(plan: &Plan, folder: &Folder) -> Vec<Self> {
+        let has_client = plan.system.as_ref().is_some_and(|own| own.client.is_some());
         let mut all = Vec::new();
         for node in plan.node_names() {
             all.push(AssertingProgram {
@@ -241,7 +241,7 @@ impl AssertingProgram {
         if plan.workload_program().is_some() {
             all.push(Self::for_test("workload", folder));
         }
-        if plan.keys().own_test.check.is_some() {
+        if plan.keys.own_test.check.is_some() {
             all.push(Self::for_test("check", folder));
         }
         all

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use testimony_engine::{NodeName, RunSpec};
+use testimony_engine::{NodeName, Plan};
 
 use crate::lab::Lab;
 use crate::lab::error::LabError;
@@ -13,7 +13,7 @@ use crate::recording::folder::Folder;
 use crate::run::host::command::Shell;
 
 pub(crate) struct TestContext {
-    pub(super) plan: RunSpec,
+    pub(super) plan: Plan,
     pub(super) lab: Arc<dyn Lab>,
     pub(in crate::run) shell: Arc<Shell>,
     pub(super) folder: Folder,
@@ -28,13 +28,13 @@ impl TestContext {
     /// Builds the context for the user's own faults and programs, or returns `None` if the plan has
     /// none. Reuses the target's `shell`, if there is one.
     pub(crate) fn from_plan(
-        plan: &RunSpec,
+        plan: &Plan,
         lab: &Arc<dyn Lab>,
         folder: &Folder,
         shell: Option<Arc<Shell>>,
         launcher: Launcher,
     ) -> Result<Option<Arc<Self>>, LabError> {
-        let has_program = plan.workload_program().is_some() || plan.keys().own_test.check.is_some();
+        let has_program = plan.workload_program().is_some() || plan.keys.own_test.check.is_some();
         if !has_program && plan.declared_faults().iter().next().is_none() {
             return Ok(None);
         }

@@ -77,7 +77,8 @@ impl TestContext {
         let mut nodes = self.plan.node_names();
         nodes.retain(|node| {
             self.plan
-                .description()
+                .system
+                .as_ref()
                 .is_none_or(|system| system.serves_clients(node))
         });
         let all = |word| Vec::from_iter(nodes.iter().filter_map(|node| self.word(node, word).ok()));

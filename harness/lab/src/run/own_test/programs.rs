@@ -172,7 +172,7 @@ impl TestPrograms {
         monitor: &Monitor,
     ) -> bool {
         // A shrunk plan ends soon after its last fault, perhaps before the program is at work.
-        if self.context.plan.keys().shrunk {
+        if self.context.plan.keys.shrunk {
             return now < healed_at + time_limits.recovery;
         }
 
@@ -251,7 +251,7 @@ impl TestPrograms {
     pub(in crate::run) fn start_check(&mut self, now: Nanos, conductor: &mut Conductor) {
         let is_healed = conductor.summary().all_injections().heal_failed == 0;
         let is_whole = is_healed && conductor.has_recovered() && !conductor.monitor().is_decided();
-        if is_whole && let Some(check) = self.context.plan.keys().own_test.check.clone() {
+        if is_whole && let Some(check) = self.context.plan.keys.own_test.check.clone() {
             let deadline = now + check.timeout();
             self.start(FindingKind::Check, check, false, Some(deadline));
         }

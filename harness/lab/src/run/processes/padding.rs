@@ -4,7 +4,7 @@
 //! number, so the checker sees a damaged value as one that no client wrote.
 
 use testimony_engine::workload::PADDING_MARK;
-use testimony_engine::{BoxFuture, Client, NodeName, RunSpec};
+use testimony_engine::{BoxFuture, Client, NodeName, Plan};
 use testimony_history::{Call, Ending, Function, Reply, Value};
 
 /// Pads numbers to texts of this many bytes.
@@ -12,8 +12,8 @@ use testimony_history::{Call, Ending, Function, Reply, Value};
 pub(in crate::run) struct Padding(usize);
 
 impl Padding {
-    pub(in crate::run) fn of(plan: &RunSpec) -> Option<Self> {
-        let bytes = plan.keys().value_size.filter(|bytes| *bytes > 0)?;
+    pub(in crate::run) fn of(plan: &Plan) -> Option<Self> {
+        let bytes = plan.keys.value_size.filter(|bytes| *bytes > 0)?;
         plan.takes_large_values().then_some(Padding(bytes as usize))
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use testimony_engine::trigger::{EventPattern, NodeEvent};
-use testimony_engine::{Conductor, Phase, RunSpec, Signal};
+use testimony_engine::{Conductor, Phase, Plan, Signal};
 
 use crate::lab::Lab;
 use crate::lab::events::EventSink;
@@ -26,11 +26,11 @@ struct HeldCallId {
 impl HeldCalls {
     /// `None` if no trigger waits for a call.
     pub(super) fn from_plan(
-        plan: &RunSpec,
+        plan: &Plan,
         lab: &Arc<dyn Lab>,
         sink: Option<&EventSink>,
     ) -> Option<Self> {
-        let mut triggers = plan.keys().triggers.iter();
+        let mut triggers = plan.keys.triggers.iter();
         triggers.find(|trigger| matches!(trigger.on, EventPattern::Before(_)))?;
         Some(HeldCalls {
             lab: Arc::clone(lab),

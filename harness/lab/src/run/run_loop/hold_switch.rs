@@ -2,7 +2,7 @@
 //! nodes have to show that they recover, which a held thread could prevent.
 
 use testimony_box::inside;
-use testimony_engine::{Phase, RunSpec};
+use testimony_engine::{Phase, Plan};
 
 pub(super) struct HoldSwitch {
     /// Whether the run tells the box. That is a system call, which older plans must not make.
@@ -11,7 +11,7 @@ pub(super) struct HoldSwitch {
 }
 
 impl HoldSwitch {
-    pub(super) fn of(plan: &RunSpec) -> Self {
+    pub(super) fn of(plan: &Plan) -> Self {
         HoldSwitch {
             is_connected: inside::is_inside() && plan.behaviours().holds_threads,
             is_on: false,

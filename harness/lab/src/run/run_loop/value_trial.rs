@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use testimony_engine::finding::{Finding, Occasion};
-use testimony_engine::{ClientOptions, NodeName, ProcessId, RunSpec};
+use testimony_engine::{ClientOptions, NodeName, Plan, ProcessId};
 use testimony_history::{Answer, Call, Ending, Function, Value};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -26,7 +26,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 pub(super) struct ValueTrial {
     padding: Padding,
-    plan: RunSpec,
+    plan: Plan,
     /// A process never calls again after an unknown outcome, so each call has a new one.
     process: ProcessId,
     /// Whether any write of the padded value was acknowledged.
@@ -149,7 +149,7 @@ fn blame_value_size(failure: LabError, bytes: usize) -> LabError {
 }
 
 impl ValueTrial {
-    pub(super) fn of(plan: &RunSpec) -> Option<Self> {
+    pub(super) fn of(plan: &Plan) -> Option<Self> {
         let padding = Padding::of(plan)?;
         plan.system.is_some().then(|| ValueTrial {
             padding,
@@ -247,7 +247,8 @@ impl ValueTrial {
     fn may_read_only_numbers(&self) -> bool {
         let has_client = self
             .plan
-            .description()
+            .system
+            .as_ref()
             .is_some_and(|system| system.client.is_some());
         has_client || self.was_misread
     }

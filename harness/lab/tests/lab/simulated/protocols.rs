@@ -10,23 +10,23 @@ use super::*;
 const TIME: Duration = Duration::from_secs(8);
 
 /// The plan for a protocol, `name` or `name:mode`.
-pub(super) fn plan_for(target: &str, seed: u64, change: impl Fn(&mut Draft)) -> Plan {
+pub(super) fn plan_for(target: &str, seed: u64, change: impl Fn(&mut Scenario)) -> Plan {
     let name = target.split(':').next().expect("a name");
     let targets = testimony_systems::targets();
     let info = targets.into_iter().find(|info| info.name == name);
-    let mut draft = Draft {
+    let mut draft = Scenario {
         seed: Some(seed),
         target: Some(target.to_owned()),
         lab: Some("sim".to_owned()),
         time: Some(TIME),
-        ..Draft::default()
+        ..Scenario::default()
     };
     change(&mut draft);
     Plan::resolve(draft, &info.expect("a target")).expect("the plan is possible")
 }
 
 /// Whether each seed found a violation. Every run must test something and end with serving nodes.
-fn violated(target: &str, seeds: u32, change: impl Fn(&mut Draft)) -> Vec<bool> {
+fn violated(target: &str, seeds: u32, change: impl Fn(&mut Scenario)) -> Vec<bool> {
     let violated = |seed| {
         let plan = plan_for(target, seed, &change);
         let run = run(&plan);
@@ -42,26 +42,26 @@ fn violated(target: &str, seeds: u32, change: impl Fn(&mut Draft)) -> Vec<bool> 
     cluster_seeds(seeds).map(violated).collect()
 }
 
-fn never(target: &str, change: impl Fn(&mut Draft)) {
+fn never(target: &str, change: impl Fn(&mut Scenario)) {
     let found = violated(target, 1, change);
     assert!(!found.contains(&true), "{target}: {found:?}");
 }
 
-fn always(target: &str, change: impl Fn(&mut Draft)) {
+fn always(target: &str, change: impl Fn(&mut Scenario)) {
     let found = violated(target, 1, change);
     assert!(!found.contains(&false), "{target}: {found:?}");
 }
 
 /// Asserts that at least a quarter of the seeds find a violation.
-fn often(target: &str, change: impl Fn(&mut Draft)) {
+fn often(target: &str, change: impl Fn(&mut Scenario)) {
     let found = violated(target, 4, change);
     let count = found.iter().filter(|violated| **violated).count();
     assert!(count * 4 >= found.len(), "{target}: {found:?}");
 }
 
-fn usual(_: &mut Draft) {}
+fn usual(_: &mut Scenario) {}
 
-fn only(kinds: &[FaultKind]) -> impl Fn(&mut Draft) {
+fn only(kinds: &[FaultKind]) -> impl Fn(&mut Scenario) {
     let nemesis = NemesisDraft {
         kinds: Some(kinds.iter().copied().collect()),
         ..NemesisDraft::default()
@@ -69,16 +69,16 @@ fn only(kinds: &[FaultKind]) -> impl Fn(&mut Draft) {
     move |draft| draft.nemesis = Some(nemesis.clone())
 }
 
-fn no_fault() -> impl Fn(&mut Draft) {
+fn no_fault() -> impl Fn(&mut Scenario) {
     only(&[])
 }
 
-fn bug(name: &str) -> impl Fn(&mut Draft) {
+fn bug(name: &str) -> impl Fn(&mut Scenario) {
     move |draft| draft.bug = Some(name.to_owned())
 }
 
 /// These nodes are dead for all the time of faults.
-fn dead(nodes: &[&str]) -> impl Fn(&mut Draft) {
+fn dead(nodes: &[&str]) -> impl Fn(&mut Scenario) {
     let nodes = nodes.iter().map(|node| Selector::from(*node)).collect();
     let injection = PlannedInjection {
         id: 1,
@@ -177,7 +177,7 @@ mod slow {
     #[test]
     fn registers_on_majorities_need_their_readers_to_write_back() {
         never("quorum", usual);
-        let contended = |draft: &mut Draft| {
+        let contended = |draft: &mut Scenario| {
             only(&[FaultKind::SlowLinks, FaultKind::KillAll])(draft);
             draft.rate = Some(500);
             draft.clients = Some(20);

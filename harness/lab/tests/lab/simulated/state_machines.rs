@@ -13,7 +13,7 @@ use super::*;
 /// The protocols that replicate a log of commands.
 const REPLICATED: [&str; 3] = ["raft", "multi-paxos", "paxos"];
 
-fn with(kind: WorkloadKind) -> impl Fn(&mut Draft) {
+fn with(kind: WorkloadKind) -> impl Fn(&mut Scenario) {
     move |draft| {
         draft.workload = Some(WorkloadDraft {
             name: Some(kind),
@@ -22,7 +22,7 @@ fn with(kind: WorkloadKind) -> impl Fn(&mut Draft) {
     }
 }
 
-fn is_linearizable(target: &str, change: impl Fn(&mut Draft)) -> Simulated {
+fn is_linearizable(target: &str, change: impl Fn(&mut Scenario)) -> Simulated {
     let plan = plan_for(target, 3, change);
     let run = run(&plan);
     assert_eq!(run.breach, None, "{target}");

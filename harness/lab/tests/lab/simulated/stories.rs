@@ -29,7 +29,7 @@ fn endings(story: &[Moment]) -> Vec<String> {
 #[test]
 fn of_two_leaders_the_old_one_loses_what_it_has_not_committed() {
     let scenario = include_str!("../../../../../examples/two-leaders.toml");
-    let draft = Draft::from_toml(scenario).expect("a scenario");
+    let draft = Scenario::from_toml(scenario).expect("a scenario");
     let plan =
         Plan::resolve(draft, &testimony_systems::bundled::raft::info()).expect("it is possible");
     let story = story_of(&run(&plan));

@@ -2,24 +2,24 @@
 
 use testimony_engine::hunt::{Hunt, Style, failover_in};
 use testimony_engine::plan::Choices;
-use testimony_engine::{InjectionRecord, RunSpec, Shortcoming};
+use testimony_engine::{InjectionRecord, Plan, Shortcoming};
 use testimony_lab::sim;
 
 use super::*;
 
 fn scenario(text: &str) -> Plan {
     let head = "lab = 'sim'\nnodes = 3\nrate = 30\ntime = '4s'\nseed = 1\n";
-    let draft = Draft::from_toml(&format!("{head}{text}")).unwrap();
+    let draft = Scenario::from_toml(&format!("{head}{text}")).unwrap();
     Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap()
 }
 
 fn hunt(bug: Option<&str>) -> Hunt {
-    let scenario = Draft {
+    let scenario = Scenario {
         lab: Some("sim".to_owned()),
         time: Some(Duration::from_secs(6)),
         rate: Some(30),
         bug: bug.map(str::to_owned),
-        ..Draft::default()
+        ..Scenario::default()
     };
     let raft = testimony_systems::bundled::raft::info();
     Hunt::new(scenario, raft, Choices::new()).unwrap()
@@ -87,7 +87,7 @@ fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
         let struck = sim::run(&plan, SimOptions::default()).unwrap();
         let log = struck.strikes.unwrap();
         strikes += log.injections.len();
-        let pinned = RunSpec::of(&plan).pinned(&log);
+        let pinned = plan.pinned(&log);
         let events = work(&plan, &struck.simulated);
         let pinned = Plan::from_toml(&pinned.scripted(&events).to_toml()).unwrap();
         let again = simulate(&pinned, SimOptions::default()).unwrap();
@@ -142,7 +142,7 @@ fn a_planted_bug_changes_nothing_else_in_the_plans_of_a_hunt() {
 #[test]
 fn the_first_run_of_a_hunt_measures_the_election_timeout() {
     for (election, least, most) in [("150-300", 100, 400), ("3000-3300", 2_900, 7_000)] {
-        let mut scenario = Draft::from_toml("lab = 'sim'\nnodes = 3\nrate = 5").unwrap();
+        let mut scenario = Scenario::from_toml("lab = 'sim'\nnodes = 3\nrate = 5").unwrap();
         scenario
             .settings
             .insert("election".to_owned(), election.to_owned());
@@ -194,7 +194,7 @@ fn a_node_stays_away_until_it_has_missed_its_backlog_and_then_gets_a_snapshot() 
         (1..10).contains(&log.injections[0].duration.as_secs()),
         "{log:?}"
     );
-    assert_eq!(RunSpec::of(&plan).pinned(&log).injections, log.injections);
+    assert_eq!(plan.pinned(&log).injections, log.injections);
     assert!(
         run.simulated
             .costs
@@ -229,7 +229,7 @@ fn a_simulated_hunt_keeps_the_durations_and_gaps_of_its_scenario() {
                     kinds = ['kill-leader', 'isolate-leader', 'pause-one', 'one-way']\n\
                     duration = '100ms..300ms'\ngap = '100ms'\noverlap = 0";
     let raft = testimony_systems::bundled::raft::info();
-    let hunt = Hunt::new(Draft::from_toml(scenario).unwrap(), raft, Choices::new()).unwrap();
+    let hunt = Hunt::new(Scenario::from_toml(scenario).unwrap(), raft, Choices::new()).unwrap();
     // A seed may draw a single fault, so the pairs are counted over all seeds.
     let mut pairs = 0;
     for seed in seeds(12) {

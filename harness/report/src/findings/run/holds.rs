@@ -76,7 +76,7 @@ impl Report<'_> {
     /// The hold in which most likely one operation of the counterexample overtook another. Only a
     /// shrunk plan has one, because in any other nearly all holds are harmless.
     fn likeliest_hold<'a>(&'a self, operations: &'a [Operation<'a>]) -> Option<Overtaking<'a>> {
-        if !self.run.as_ref()?.spec.keys().shrunk || self.signature().is_none() {
+        if !self.run.as_ref()?.plan.keys.shrunk || self.signature().is_none() {
             return None;
         }
         let holds = self.holds_before_finding().iter().enumerate();

@@ -16,7 +16,7 @@ impl<'a> RunFacts<'a> {
     pub(crate) fn roles(&self) -> Cow<'a, [StatusSample]> {
         // Only a simulation knows the exact times of role changes. For real servers they come from
         // the samples.
-        if self.spec.lab_kind().is_simulated() && self.is_led() {
+        if self.plan.lab_kind().is_simulated() && self.is_led() {
             Cow::Owned(with_role_changes(self.status, self.story))
         } else {
             Cow::Borrowed(self.status)

@@ -60,7 +60,7 @@ impl Report<'_> {
 
     /// The command that stops a virtual run at its finding, unless the run is known not to repeat.
     pub(crate) fn stop_command(&self) -> Option<String> {
-        let ran = self.run.as_ref()?.spec.virtual_lab().ran.as_ref()?;
+        let ran = self.run.as_ref()?.plan.virtual_lab.ran.as_ref()?;
         let may_repeat = ran.preempted.is_empty() && ran.repeated != Some(false);
         let replay = self.replay.as_ref()?;
         (may_repeat && self.outcome() == RunOutcome::Violation)

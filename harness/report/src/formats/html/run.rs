@@ -82,7 +82,7 @@ fn rerun_instructions(report: &Report<'_>, run: &RunFacts<'_>) -> Html {
             p.note { "To stop it at the finding, and look inside with a debugger:" }
             (command(&debug_command))
         }
-        @if run.spec.lab_kind().row().repeatable {
+        @if run.plan.lab_kind().row().repeatable {
             p.note { "Paths are relative to the run's folder, which has this page and the recording." }
         } @else {
             p.note { "The recording is in " code { (report.name) } "." }

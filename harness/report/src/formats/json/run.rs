@@ -104,7 +104,7 @@ impl<'a> Run<'a> {
     /// Copies the results of a test run into the struct that is serialised as `verdict.json`.
     pub(super) fn new(report: &'a Report<'_>, run: &'a RunFacts<'_>) -> Self {
         let outcome = report.outcome();
-        let config = &run.spec;
+        let config = &run.plan;
 
         Run {
             // What was tested, and how to repeat it.
@@ -144,7 +144,7 @@ impl<'a> Run<'a> {
             stopped_early: run.stopped_early,
             coverage: Coverage::measure(report, run),
             // The faults that this machine cannot inject.
-            left_out: &config.keys().left_out,
+            left_out: &config.keys.left_out,
             stretched_by_seconds: seconds_behind_schedule(run),
 
             // Where its files are. A report is named after its run's folder.
@@ -156,14 +156,14 @@ impl<'a> Run<'a> {
 
 /// Identifies the third-party server that the run has tested, if any.
 fn server_path_and_version(run: &RunFacts<'_>) -> Option<Json> {
-    let server = run.spec.keys().server.ran.as_ref()?;
+    let server = run.plan.keys.server.ran.as_ref()?;
     Some(json!({"path": server.path, "version": server.version}))
 }
 
 /// The text of the finding that the system stalled, if there is one.
 fn outage_message<'a>(run: &'a RunFacts<'_>) -> Option<&'a str> {
     // Simulated runs omit it, so that their stored files stay byte-identical.
-    if run.spec.lab_kind().is_simulated() {
+    if run.plan.lab_kind().is_simulated() {
         return None;
     }
     run.found(FindingKind::Stall)

@@ -75,7 +75,7 @@ pub(super) fn print_counts(page: &mut Screen, report: &Report<'_>, run: &RunFact
 
     // The exercises for Maelstrom set goals for the number of messages.
     if let Some(costs) = &run.costs {
-        page.ranked(Rank::Coverage.verbose_only_if(run.spec.lab_kind().is_simulated()))
+        page.ranked(Rank::Coverage.verbose_only_if(run.plan.lab_kind().is_simulated()))
             .entry("costs", costs);
     }
 }
@@ -159,7 +159,7 @@ fn print_paths(page: &mut Screen, report: &Report<'_>, run: &RunFacts<'_>) {
 /// The command that checks the run saved in `folder` again.
 fn recheck_command(run: &RunFacts<'_>, folder: &str) -> String {
     // `check` knows only the history, and so nothing of the scenario's excuses.
-    if run.spec.keys().findings.excuses.is_empty() {
+    if run.plan.keys.findings.excuses.is_empty() {
         format!("testimony check {folder}/history.jsonl")
     } else {
         format!("testimony report {folder}")

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use testimony_checker::Judgement;
+use testimony_engine::plan::SharedKeys;
+use testimony_engine::plan::virtual_lab::Virtual;
 use testimony_engine::{
     Fault, FinalReadCounts, InjectionTrouble, OperationCounts, Plan, PlannedInjection, Recovery,
     RunSummary, Selector, Trouble, WorkloadKind, WorkloadParams,
@@ -48,6 +50,11 @@ pub(crate) fn plan(shape: &Shape, sample: &Sample) -> Plan {
         injections: injections.collect(),
         script: None,
         program: None,
+        promise: None,
+        isolation: None,
+        level: None,
+        keys: SharedKeys::default(),
+        virtual_lab: Virtual::default(),
         system: None,
         external: None,
     }

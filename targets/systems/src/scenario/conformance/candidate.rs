@@ -195,9 +195,10 @@ impl<'a> Candidate<'a> {
 /// Picks an update of the plan's workload that stores a value which a later call can find.
 fn choose_update_function(plan: &Plan) -> Result<Function, String> {
     use Function::{Add, Append, Enqueue, Txn, Write};
+    let called = plan.workload.name.system_operations(&plan.workload.mix);
     let update = [Write, Append, Add, Enqueue, Txn]
         .into_iter()
-        .find(|f| plan.operations().iter().any(|name| name == f.name()));
+        .find(|f| called.iter().any(|name| name == f.name()));
     match update {
         Some(update) if plan.model() != Model::Watch => Ok(update),
         _ => {

@@ -83,7 +83,7 @@ fn body_without_value(location: &Place) -> Option<Json> {
 #[cfg(test)]
 mod tests {
     use testimony_core::{Call, Function};
-    use testimony_engine::{Draft, ProcessId};
+    use testimony_engine::{ProcessId, Scenario};
 
     use super::*;
 
@@ -91,7 +91,7 @@ mod tests {
     fn what_is_written_in_base64_is_read_back_and_other_text_is_no_value() {
         let scenario = "system.connection.base64 = true\n\
                         system.http.read = { path = '/{key}', value = '/v', ok = 200 }";
-        let system = Draft::from_toml(scenario).unwrap().description().unwrap();
+        let system = Scenario::from_toml(scenario).unwrap().system.unwrap();
         let call = Call {
             f: Function::Write,
             key: Some("k".into()),

@@ -125,7 +125,7 @@ pub(super) fn parse_variable(text: &str) -> Value {
 #[cfg(test)]
 mod tests {
     use testimony_core::{Call, Function};
-    use testimony_engine::{Draft, ProcessId};
+    use testimony_engine::{ProcessId, Scenario};
 
     use super::*;
 
@@ -137,11 +137,7 @@ mod tests {
             body = '{"w":{var.w},"v":{var.v},"q":"{var.v}"}'
             value = "body"
             ok = 200"#;
-        let requests = Draft::from_toml(scenario)
-            .unwrap()
-            .description()
-            .unwrap()
-            .http;
+        let requests = Scenario::from_toml(scenario).unwrap().system.unwrap().http;
         let variables =
             [("w", "1"), ("v", "\"a&b")].map(|(name, value)| (name.into(), value.into()));
         let call = Call {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use testimony_engine::{RunSpec, json};
+use testimony_engine::{Plan, json};
 
 use super::protocol::{self, Asked, Line, Outcome};
 
@@ -11,7 +11,7 @@ const OF_THE_NODES: [&str; 2] = ["status", "digest"];
 
 /// The line with which a run of this plan would greet its client program.
 #[doc(hidden)]
-pub fn init_line(plan: &RunSpec) -> String {
+pub fn init_line(plan: &Plan) -> String {
     format!(
         "{}\n",
         protocol::numbered(protocol::init(plan), 0).trim_end()
@@ -20,7 +20,7 @@ pub fn init_line(plan: &RunSpec) -> String {
 
 /// The operations in a program's answer to [`init_line`]. `None` if the line is no such answer.
 #[doc(hidden)]
-pub fn announced_in(line: &str, plan: &RunSpec) -> Option<BTreeSet<String>> {
+pub fn announced_in(line: &str, plan: &Plan) -> Option<BTreeSet<String>> {
     let answer: Line = json::parse(line.trim_start_matches('\u{feff}')).ok()?;
     let Ok(Outcome::Offers(mut names)) = answer.outcome(&Asked::Init, plan.workload.name) else {
         return None;

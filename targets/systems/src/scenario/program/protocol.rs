@@ -5,7 +5,7 @@ use serde_json::{Value as Json, json};
 use testimony_core::{Answer, Call, Function};
 use testimony_engine::json::{from_value, parse};
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{NodeStatus, ProcessId, Role, RunSpec, WorkloadKind};
+use testimony_engine::{NodeStatus, Plan, ProcessId, Role, WorkloadKind};
 
 use crate::scenario::address::Address;
 use crate::scenario::question::{self, Question, excerpt};
@@ -51,12 +51,12 @@ fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error>
     Json::deserialize(from).map(Some)
 }
 
-pub(crate) fn init(plan: &RunSpec) -> Json {
+pub(crate) fn init(plan: &Plan) -> Json {
     let mut line = json!({
         "f": "init",
         "protocol": VERSION,
         "workload": plan.workload.name.name(),
-        "isolation": plan.isolation(),
+        "isolation": plan.isolation.as_deref(),
         "clients": plan.clients,
         "timeout_ms": u64::try_from(plan.call_timeout.as_millis()).unwrap_or(u64::MAX),
     });

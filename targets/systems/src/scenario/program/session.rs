@@ -10,7 +10,7 @@ use testimony_engine::finding::ReplicaState;
 use testimony_engine::finding::own::is_banner;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::target::host::{Conversation, Host};
-use testimony_engine::{NodeName, NodeStatus, ProcessId, RunSpec, WorkloadKind, span};
+use testimony_engine::{NodeName, NodeStatus, Plan, ProcessId, WorkloadKind, span};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -69,7 +69,7 @@ impl Session {
     pub(crate) async fn open(
         conversation: Arc<dyn Conversation>,
         host: Arc<dyn Host>,
-        plan: &RunSpec,
+        plan: &Plan,
         prefix: Arc<str>,
         secrets: Secrets,
     ) -> Result<Arc<Self>, String> {
@@ -92,7 +92,7 @@ impl Session {
 
     /// Sends `init`, spawns the task that reads the program's output, and returns the operations
     /// that the program lists in its answer.
-    async fn handshake(self: &Arc<Self>, plan: &RunSpec) -> Result<Vec<String>, String> {
+    async fn handshake(self: &Arc<Self>, plan: &Plan) -> Result<Vec<String>, String> {
         let (_id, answer) = self.send(protocol::init(plan), Asked::Init);
         tokio::spawn(Arc::clone(self).listen());
 

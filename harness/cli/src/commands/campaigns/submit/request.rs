@@ -8,7 +8,7 @@ use std::{env, fs};
 use anyhow::{Context, anyhow};
 use clap::Parser;
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_engine::{NodeSource, RunSpec};
+use testimony_engine::{NodeSource, Plan};
 use testimony_report::counted;
 
 use crate::campaign::cluster::folder::LOGS;
@@ -39,7 +39,7 @@ const CARRIED_BYTES_MAX: usize = 120_000;
 /// The parsed command that every shard will run.
 struct ShardCommand {
     /// A sample plan of the command, for validating it before submission.
-    plan: RunSpec,
+    plan: Plan,
     scenario: Option<PathBuf>,
     /// How many runs the command makes. `None` if only the time limits them.
     runs: Option<u64>,
@@ -253,7 +253,7 @@ fn check_shard_count(command: &ShardCommand, shards: u64) -> Result<(), Failure>
 }
 
 /// Refuses the options of the other scheduler, and warns if pods lack privileges for the plan.
-fn check_scheduler_options(arguments: &CampaignArguments, plan: &RunSpec) -> Result<(), Failure> {
+fn check_scheduler_options(arguments: &CampaignArguments, plan: &Plan) -> Result<(), Failure> {
     let is_on_kubernetes = arguments.on == Some(EngineKind::Kubernetes);
     let has_pod_options = arguments.privileged
         || !arguments.secrets.is_empty()
@@ -326,7 +326,7 @@ fn embed_regression_tests() -> Result<Option<String>, Failure> {
 /// and stored by the scheduler.
 fn add_environment_variables(
     job: &mut Job,
-    mut plan: RunSpec,
+    mut plan: Plan,
     assignments: &[String],
 ) -> Result<(), Failure> {
     plan.name_passwords();
@@ -352,7 +352,7 @@ fn add_environment_variables(
 
 /// The values that the plan's secrets have on this machine. A secret that is not set here cannot
 /// be in the job, so it gets a value that occurs in no text.
-fn local_secrets(plan: &RunSpec) -> Result<Secrets, Failure> {
+fn local_secrets(plan: &Plan) -> Result<Secrets, Failure> {
     plan.secrets(&|name| match env::var(name) {
         Ok(value) if !value.is_empty() => Some(value),
         _ => Some("\0".repeat(8)),

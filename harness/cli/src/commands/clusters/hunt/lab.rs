@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use testimony_engine::{Draft, LabKind, NodeSource, RunSpec, TargetInfo};
+use testimony_engine::{LabKind, NodeSource, Plan, Scenario, TargetInfo};
 use testimony_sim::Simulator;
 use testimony_systems::{fitting_choices, hunt_promises, targets};
 
@@ -21,7 +21,7 @@ use crate::shell::failure::Failure;
 pub(super) struct LabChoice<'a> {
     options: HuntOptions<'a>,
     scenario: Option<PathBuf>,
-    draft: Draft,
+    draft: Scenario,
     is_open: bool,
     /// Whether other machines make the runs, and so decide which faults they can inject.
     pub(super) runs_elsewhere: bool,
@@ -39,7 +39,7 @@ impl<'a> LabChoice<'a> {
     ) -> Result<Self, Failure> {
         let seed = arguments.seed_range().first;
         let scenario = arguments.choice().scenario();
-        let command_line_settings = Draft {
+        let command_line_settings = Scenario {
             seed,
             ..arguments.draft()?
         };
@@ -58,9 +58,9 @@ impl<'a> LabChoice<'a> {
     }
 
     /// Learns what the scenario's client program offers, if it has one.
-    pub(super) fn ask_client(&mut self) -> Result<(), Failure> {
+    pub(super) fn ask_client(&mut self) {
         let scenario = self.scenario.as_deref();
-        offered::ask_client(&mut self.draft, scenario, self.options.overrides)
+        offered::ask_client(&mut self.draft, scenario, self.options.overrides);
     }
 
     /// Sets up the hunt in the named lab, or else in the strongest lab that supports the scenario
@@ -96,7 +96,7 @@ impl<'a> LabChoice<'a> {
     /// Sets up the hunt in each real-time lab that works on this machine. A system that has no
     /// addresses of its own in the virtual lab may listen on loopback only, so for it the lab
     /// without addresses comes first.
-    pub(super) fn set_up_real_time_labs(&self, usual: &RunSpec) -> Vec<HuntSetup<'a>> {
+    pub(super) fn set_up_real_time_labs(&self, usual: &Plan) -> Vec<HuntSetup<'a>> {
         let mut labs = strongest_first();
         labs.retain(|lab| !lab.row().repeatable && LabSupport::find_out(*lab).obstacle().is_none());
         labs.sort_by_key(|lab| lab.row().has_addresses != usual.has_addresses());
@@ -144,16 +144,18 @@ impl<'a> LabChoice<'a> {
         self.setup(draft)
     }
 
-    fn setup(&self, mut draft: Draft) -> Result<HuntSetup<'a>, Failure> {
+    fn setup(&self, mut draft: Scenario) -> Result<HuntSetup<'a>, Failure> {
         let info = info(&draft)?;
         if !self.runs_elsewhere {
             machine::fit(&mut draft, &info, Draws::OfHunt)?;
         }
 
-        let program = draft
-            .clone()
-            .change_keys(|keys| keys.server.program.clone())?;
-        let chosen = program.as_deref().map(std::path::Path::new);
+        let chosen = draft
+            .keys
+            .server
+            .program
+            .as_deref()
+            .map(std::path::Path::new);
         let choices = fitting_choices(&info, &draft.settings, chosen);
         let promises = hunt_promises(&info);
         let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
@@ -163,7 +165,7 @@ impl<'a> LabChoice<'a> {
 }
 
 /// If the settings name a planted bug but nothing to test, selects the target that has that bug.
-fn infer_target_from_bug(draft: &mut Draft) {
+fn infer_target_from_bug(draft: &mut Scenario) {
     if draft.target.is_none()
         && draft.system.is_none()
         && let Some(bug) = &draft.bug

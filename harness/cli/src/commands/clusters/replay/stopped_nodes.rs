@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use testimony_engine::{NodeName, RunSpec};
+use testimony_engine::{NodeName, Plan};
 
 use crate::commands::args::ReplayArguments;
 use crate::commands::terminal;
@@ -27,7 +27,7 @@ const INTERVAL: Timespec = Timespec {
 
 pub(super) fn show(
     when: &When,
-    mut plan: RunSpec,
+    mut plan: Plan,
     earlier: &RunFolder,
     arguments: &ReplayArguments,
 ) -> Result<(), Failure> {

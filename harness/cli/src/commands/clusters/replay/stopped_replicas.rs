@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::anyhow;
 use testimony_engine::finding::{Finding, FindingKind};
-use testimony_engine::{Nanos, NodeName, ProcessId, RunSpec};
+use testimony_engine::{Nanos, NodeName, Plan, ProcessId};
 use testimony_sim::{Breakpoint, Simulator, Standstill, StoppedReplica};
 
 use crate::commands::args::ReplayArguments;
@@ -21,7 +21,7 @@ const DISK_BYTES: usize = 600;
 
 pub(super) fn show(
     when: &When,
-    plan: &RunSpec,
+    plan: &Plan,
     earlier: &RunFolder,
     arguments: &ReplayArguments,
 ) -> Result<(), Failure> {
@@ -53,7 +53,7 @@ pub(super) fn show(
 /// that moment.
 fn stop(
     occasion: Occasion,
-    plan: &RunSpec,
+    plan: &Plan,
     run_length: Nanos,
 ) -> Result<(Standstill, String), Failure> {
     match occasion {
@@ -68,7 +68,7 @@ fn stop(
 /// Stops just before a node sends `answer`, or else when the client receives it.
 fn stop_at_answer(
     answer: &RecordedAnswer,
-    plan: &RunSpec,
+    plan: &Plan,
     run_length: Nanos,
 ) -> Result<(Standstill, String), Failure> {
     let process = ProcessId(answer.operation.process);
@@ -84,7 +84,7 @@ fn stop_at_answer(
 fn stop_before_log(
     node: Option<&NodeName>,
     text: &str,
-    plan: &RunSpec,
+    plan: &Plan,
 ) -> Result<(Standstill, String), Failure> {
     let breakpoint = Breakpoint::Log(node.cloned(), text.to_owned());
     let Some(state) = simulate_until(breakpoint, plan)? else {
@@ -98,7 +98,7 @@ fn stop_before_log(
 /// Stops where the replicas' states best show `finding`.
 fn stop_at_finding(
     finding: &Finding,
-    plan: &RunSpec,
+    plan: &Plan,
     run_length: Nanos,
 ) -> Result<(Standstill, String), Failure> {
     // Stop before a crash, which destroys the node's state.
@@ -115,12 +115,12 @@ fn stop_at_finding(
 }
 
 /// Simulates the plan up to `time`. Fails if the run ends first.
-fn state_at(time: Nanos, plan: &RunSpec, run_length: Nanos) -> Result<Standstill, Failure> {
+fn state_at(time: Nanos, plan: &Plan, run_length: Nanos) -> Result<Standstill, Failure> {
     simulate_until(Breakpoint::Time(time), plan)?.ok_or_else(|| stopping::beyond(time, run_length))
 }
 
 /// Simulates the plan up to `breakpoint`. Returns `None` if the run never reaches it.
-fn simulate_until(breakpoint: Breakpoint, plan: &RunSpec) -> Result<Option<Standstill>, Failure> {
+fn simulate_until(breakpoint: Breakpoint, plan: &Plan) -> Result<Option<Standstill>, Failure> {
     testimony_sim::run_to(breakpoint, plan).map_err(|error| Failure::Broken(error.into()))
 }
 

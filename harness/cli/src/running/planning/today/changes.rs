@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use anyhow::anyhow;
 use testimony_engine::plan::Values;
 use testimony_engine::scenario::Description;
-use testimony_engine::{Draft, RunSpec};
+use testimony_engine::{Plan, Scenario};
 
 use crate::running::planning::{resolved, targets};
 use crate::running::scenario_file::written::{
@@ -45,7 +45,7 @@ impl KeyRole {
 
 /// A stored plan with the system of today's scenario.
 pub(super) struct UpdatedPlan {
-    pub(super) plan: RunSpec,
+    pub(super) plan: Plan,
     /// The keys in which it now differs from the stored plan.
     pub(super) taken: Vec<String>,
     /// The keys in which it still differs from the scenario.
@@ -53,7 +53,7 @@ pub(super) struct UpdatedPlan {
 }
 
 pub(super) struct ScenarioChanges<'a> {
-    plan: &'a RunSpec,
+    plan: &'a Plan,
     stored: WrittenKeys,
     today: &'a WrittenKeys,
     /// The hashes of the scenario at the time of the run. Plans of older releases have none.
@@ -61,8 +61,8 @@ pub(super) struct ScenarioChanges<'a> {
 }
 
 impl<'a> ScenarioChanges<'a> {
-    pub(super) fn since(plan: &'a RunSpec, today: &'a WrittenKeys) -> Self {
-        let origin = plan.keys().origin.clone();
+    pub(super) fn since(plan: &'a Plan, today: &'a WrittenKeys) -> Self {
+        let origin = plan.keys.origin.clone();
         ScenarioChanges {
             plan,
             stored: WrittenKeys::parse(&plan.to_toml()),
@@ -151,7 +151,7 @@ impl<'a> ScenarioChanges<'a> {
     }
 
     /// Returns the stored plan, with the current scenario's values for `changed_keys`.
-    fn plan_with(&self, changed_keys: &[String]) -> Result<RunSpec, Failure> {
+    fn plan_with(&self, changed_keys: &[String]) -> Result<Plan, Failure> {
         if changed_keys.is_empty() {
             return Ok(self.plan.clone());
         }
@@ -162,18 +162,18 @@ impl<'a> ScenarioChanges<'a> {
         self.require_same_checks(&plan)?;
 
         // Update the hashes too, because this plan may be compared with the scenario in its turn.
-        let mut origin = self.plan.keys().origin.clone();
+        let mut origin = self.plan.keys.origin.clone();
         if let Some(origin) = &mut origin
             && !origin.hashes.is_empty()
         {
             origin.hashes = self.hashes_with(changed_keys);
         }
-        plan.change_keys(|keys| keys.origin = origin);
+        plan.keys.origin = origin;
         Ok(plan)
     }
 
     /// The stored plan as a draft, with `changed_keys` replaced or removed as in the scenario.
-    fn draft_with(&self, changed_keys: &[String]) -> Result<Draft, Failure> {
+    fn draft_with(&self, changed_keys: &[String]) -> Result<Scenario, Failure> {
         let mut written = self.stored.clone();
         for key in changed_keys {
             written.0.remove(key);
@@ -183,14 +183,14 @@ impl<'a> ScenarioChanges<'a> {
         }
 
         // The environment may override only the variables that have changed.
-        let mut draft = Draft::from_toml(&written.into_toml())?;
+        let mut draft = Scenario::from_toml(&written.into_toml())?;
         draft.take_variables(&|name| {
             if changed_keys.contains(&format!("variables.{name}")) {
                 std::env::var(name).ok()
             } else {
                 None
             }
-        })?;
+        });
         Ok(draft)
     }
 
@@ -207,7 +207,7 @@ impl<'a> ScenarioChanges<'a> {
     }
 
     /// Fails if `updated` checks another property, or no longer knows the system's leader.
-    fn require_same_checks(&self, updated: &RunSpec) -> Result<(), Failure> {
+    fn require_same_checks(&self, updated: &Plan) -> Result<(), Failure> {
         if updated.property() != self.plan.property() {
             return Err(Failure::usage(anyhow!(
                 "its system promises another property"
@@ -222,6 +222,6 @@ impl<'a> ScenarioChanges<'a> {
     }
 }
 
-fn is_led(plan: &RunSpec) -> bool {
-    plan.description().is_some_and(Description::is_led)
+fn is_led(plan: &Plan) -> bool {
+    plan.system.as_ref().is_some_and(Description::is_led)
 }

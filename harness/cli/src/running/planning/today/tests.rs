@@ -22,7 +22,7 @@ system.check.command = './check $DEPTH'
 struct Project {
     _folder: tempfile::TempDir,
     path: PathBuf,
-    stored: RunSpec,
+    stored: Plan,
 }
 
 impl Project {
@@ -30,12 +30,12 @@ impl Project {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("a.toml");
         fs::write(&path, SCENARIO).unwrap();
-        let (draft, _) = as_written(Some(&path), Draft::default()).unwrap();
+        let (draft, _) = as_written(Some(&path), Scenario::default()).unwrap();
         let info = targets::info(&draft).unwrap();
         let plan = resolved(draft, &info, None)
             .unwrap()
             .with_variable("CACHE", "big");
-        let stored = RunSpec::of(&Plan::from_toml(&plan.to_toml()).unwrap());
+        let stored = Plan::from_toml(&plan.to_toml()).unwrap();
         Project {
             _folder: folder,
             path,
@@ -105,7 +105,7 @@ fn a_plan_holds_no_hash_of_a_secret() {
 fn another_file_counts_only_if_it_is_the_only_scenario_of_the_system() {
     let project = Project::new();
     let mut older = project.stored.clone();
-    older.change_keys(|keys| keys.origin = None);
+    older.keys.origin = None;
     let other = project.path.with_file_name("b.toml");
     fs::write(&other, SCENARIO.replace("--fast", "--safe")).unwrap();
     let plans = [&project.stored, &older];

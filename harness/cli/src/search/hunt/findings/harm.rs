@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::RunSpec;
+use testimony_engine::Plan;
 use testimony_engine::finding::FindingKind;
 use testimony_sim::SimOptions;
 
@@ -19,7 +19,7 @@ const CONTINUATIONS: u64 = 64;
 
 /// A run that has broken an invariant, with the faults of its triggers listed.
 struct BrokenRun {
-    pinned: RunSpec,
+    pinned: Plan,
     /// How long after the start of its faults it broke the invariant.
     after: Duration,
 }
@@ -108,7 +108,7 @@ fn broken_run(setup: &HuntSetup<'_>, first: &FirstFinding) -> Option<BrokenRun> 
     (!assessed.has_wrong_answer).then_some(BrokenRun { pinned, after })
 }
 
-fn has_wrong_answer(setup: &HuntSetup<'_>, plan: &RunSpec) -> bool {
+fn has_wrong_answer(setup: &HuntSetup<'_>, plan: &Plan) -> bool {
     let options = setup.options;
     let Ok(run) = options.simulator.run(plan, SimOptions::default()) else {
         return false;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use testimony_engine::{LabKind, NodeSource, RunSpec};
+use testimony_engine::{LabKind, NodeSource, Plan};
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::Results;
@@ -109,7 +109,7 @@ fn can_move_to_virtual_lab(lab: LabKind) -> bool {
 /// Runs `plan` under the thread interleaving with this `number`.
 fn run_interleaving(
     workers: &Workers<'_>,
-    plan: &RunSpec,
+    plan: &Plan,
     number: u64,
     stop_request: &dyn Fn() -> StopRequest,
 ) -> Result<RunResult, Failure> {

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow};
 use testimony_engine::hunt::{Control, ControlOutcome, ControlRecording};
-use testimony_engine::{Draft, FaultKind};
+use testimony_engine::{FaultKind, Scenario};
 use testimony_history::{Event, EventReader};
 
 use crate::campaign::results::controls;
@@ -74,7 +74,7 @@ fn perform(
     setup: &HuntSetup<'_>,
     runner: &HuntRuns<'_, '_>,
     control: Control,
-    draft: Draft,
+    draft: Scenario,
 ) -> Result<ControlOutcome, Failure> {
     let plan = setup.plan(draft)?;
     let scratch = ScratchFolder::new_in(&setup.options.storage.out)?;

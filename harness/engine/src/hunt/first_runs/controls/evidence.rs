@@ -10,7 +10,7 @@ use super::operations::{self, Datum, TracedCall};
 use super::{Control, ControlOutcome};
 use crate::cluster::place::ClientPlace;
 use crate::labs::NodeSource;
-use crate::plan::RunSpec;
+use crate::plan::Plan;
 use crate::recording::record::InjectionRecord;
 use crate::units::nanos::Nanos;
 
@@ -21,7 +21,7 @@ const TOO_FEW_CALLS: &str = "its control had too few calls";
 #[doc(hidden)]
 pub struct ControlRecording<'a> {
     /// The plan of the run.
-    pub plan: &'a RunSpec,
+    pub plan: &'a Plan,
     /// The whole history.
     pub events: &'a [Event],
     /// The control's only injection.
@@ -91,7 +91,7 @@ fn judge_cut(recording: &ControlRecording<'_>, operations: &[TracedCall]) -> Con
 }
 
 /// Links that carry nothing are as good as cut, during the whole run.
-fn judge_unused_links(plan: &RunSpec, operations: &[TracedCall]) -> ControlOutcome {
+fn judge_unused_links(plan: &Plan, operations: &[TracedCall]) -> ControlOutcome {
     let crossing = find_crossing(operations, &(Nanos::ZERO..Nanos(u64::MAX)));
     if let Some(passage) = crossing
         && plan.service_names().is_empty()
@@ -209,7 +209,7 @@ fn passages<'a>(
     })
 }
 
-fn bypassed(plan: &RunSpec, passage: &Passage<'_>, circumstance: &str) -> ControlOutcome {
+fn bypassed(plan: &Plan, passage: &Passage<'_>, circumstance: &str) -> ControlOutcome {
     let remedy = if has_only_proxies(plan) {
         "Let the nodes reach each other only at the addresses in `{peers}`, or use --lab netns"
     } else {
@@ -225,15 +225,16 @@ fn bypassed(plan: &RunSpec, passage: &Passage<'_>, circumstance: &str) -> Contro
 
 /// Whether a call may have gone to another node than the history says. The lab carries the
 /// connections of a client program only if that runs beside a node.
-fn may_choose_node(plan: &RunSpec) -> bool {
+fn may_choose_node(plan: &Plan) -> bool {
     let has_program = plan
-        .description()
+        .system
+        .as_ref()
         .is_some_and(|system| system.client.is_some());
     has_program && plan.clients_at != Some(ClientPlace::Beside)
 }
 
 /// Whether the lab sees only the connections to the addresses that it has given to the nodes.
-fn has_only_proxies(plan: &RunSpec) -> bool {
+fn has_only_proxies(plan: &Plan) -> bool {
     let lab = plan.lab_kind().row();
     lab.nodes == NodeSource::Started && !lab.has_addresses && !lab.has_interleavings
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 
 use super::schema::scenario_schema;
-use crate::plan::draft::Draft;
+use crate::plan::Scenario;
 
 /// A scenario for each place that the schema knows, with `@` for the value there, and the schemas
 /// of which that value has to fit one.
@@ -57,7 +57,7 @@ fn gather(root: &mut Value, schema: &Value, place: &str, places: &mut Places) {
 }
 
 fn refusal(place: &str, value: &str) -> Option<String> {
-    let error = Draft::from_toml(&place.replace('@', value)).err()?;
+    let error = Scenario::from_toml(&place.replace('@', value)).err()?;
     error.to_string().lines().last().map(str::to_owned)
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use testimony_engine::fault::idleness::Idleness;
-use testimony_engine::{Draft, Link, NodeName, Plan, RunSpec};
+use testimony_engine::{Link, NodeName, Plan, Scenario};
 use tokio::sync::mpsc;
 
 use super::*;
@@ -51,22 +51,15 @@ impl Scene {
         let (notes, deaths) = mpsc::unbounded_channel();
         let fake = Arc::new(fake);
         let target = Arc::clone(&fake) as Arc<dyn testimony_engine::Target>;
-        let draft = Draft {
+        let draft = Scenario {
             seed: Some(1),
             nodes: Some(3),
-            ..Draft::default()
+            ..Scenario::default()
         };
         let plan = Plan::resolve(draft, &target.info()).unwrap();
-        let site = LocalCluster::build(
-            &RunSpec::of(&plan),
-            target,
-            launcher(),
-            &files,
-            notes,
-            Clock::start(),
-        )
-        .await
-        .unwrap();
+        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
+            .await
+            .unwrap();
         let site = Arc::new(site);
         let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
         let faults = Injections::new(Arc::new(lab), DEADLINE);

@@ -7,7 +7,7 @@ use testimony_core::{Function, Kind, Model, Process, Value};
 use super::*;
 use crate::fault::FaultKind;
 use crate::fault::action::Action;
-use crate::plan::draft::Draft;
+use crate::plan::Scenario;
 use crate::plan::{Plan, TargetInfo};
 
 const HTTP: &str = "http.read = { path = '/{key}', value = 'body', ok = 200 }
@@ -20,7 +20,7 @@ const DRIVER: &str = "client.command = 'client'";
 /// A control whose fault is in effect from 1,000 ms, is due to end at 2,000 ms, and is healed at
 /// 2,500 ms.
 struct Case {
-    plan: RunSpec,
+    plan: Plan,
     events: Vec<Event>,
     injection: InjectionRecord,
     is_cut_short: bool,
@@ -46,9 +46,9 @@ impl Case {
             faults: FaultKind::of_crashes().collect(),
             ..TargetInfo::default()
         };
-        let plan = Plan::resolve(Draft::from_toml(&text).unwrap(), &target).unwrap();
+        let plan = Plan::resolve(Scenario::from_toml(&text).unwrap(), &target).unwrap();
         Case {
-            plan: plan.try_into().unwrap(),
+            plan,
             events: Vec::new(),
             injection: InjectionRecord {
                 injection: 1,

@@ -3,8 +3,8 @@
 use serde::de::{DeserializeOwned, Error};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::RunSpec;
 use crate::labs::NodeSource;
+use crate::plan::Plan;
 use crate::scenario::{Description, InSetup, Template, Variation};
 use crate::units::number::counted;
 
@@ -72,20 +72,20 @@ impl Compose {
     }
 }
 
-impl RunSpec {
+impl Plan {
     /// The first mistake of `[compose]`, or the first key that contradicts the lab.
     pub(in crate::plan) fn compose_problem(&self) -> Option<String> {
         let has_containers = self.lab_kind().row().nodes == NodeSource::Containers;
         let problem = match (&self.keys.compose, has_containers) {
             (Some(compose), true) => {
-                let ignored = || ignored_in_containers(self.description()?);
+                let ignored = || ignored_in_containers(self.system.as_ref()?);
                 return compose.problem(self.nodes).or_else(ignored);
             }
             (Some(_), false) => "[compose] is for lab = \"compose\"",
             (None, true) => {
                 "the compose lab needs [compose]: `testimony init --from compose.yaml` writes it"
             }
-            (None, false) if self.description()?.names_containers() => {
+            (None, false) if self.system.as_ref()?.names_containers() => {
                 "`image` and {service} are for lab = \"compose\""
             }
             (None, false) => return None,
@@ -183,7 +183,7 @@ fn one_or_more<'de, D: Deserializer<'de>, T: DeserializeOwned>(
 mod tests {
     use testimony_core::Model;
 
-    use crate::{Draft, LabKind, Plan, RunSpec, TargetInfo};
+    use crate::{LabKind, Plan, Scenario, TargetInfo};
 
     const SCENARIO: &str = "lab = 'compose'\nseed = 1\nnemesis = 'none'\n\
         compose = { file = 'c.yaml', nodes = ['a', 'b'], port = 80 }\n\
@@ -196,7 +196,7 @@ mod tests {
             models: vec![Model::Kv],
             ..TargetInfo::default()
         };
-        let plan = Draft::from_toml(text).and_then(|draft| Plan::resolve(draft, &target));
+        let plan = Scenario::from_toml(text).and_then(|draft| Plan::resolve(draft, &target));
         plan.map_err(|error| error.to_string())
     }
 
@@ -205,7 +205,7 @@ mod tests {
         let plan = resolved(&SCENARIO.replace("80", "[80, 81]")).unwrap();
         assert_eq!(plan.nodes, 2);
         assert_eq!(Plan::from_toml(&plan.to_toml()).unwrap(), plan);
-        let compose = RunSpec::of(&plan).keys().compose.clone().unwrap();
+        let compose = plan.keys.compose.clone().unwrap();
         assert_eq!([compose.port_of(0), compose.port_of(1)], [80, 81]);
     }
 

@@ -4,7 +4,6 @@ use std::ops::RangeInclusive;
 
 use testimony_core::Model;
 
-use super::RunSpec;
 use crate::fault::FaultKind;
 use crate::finding::TakeAway;
 use crate::labs::{Capability, NodeSource};
@@ -13,7 +12,7 @@ use crate::plan::Plan;
 /// Fewer nodes can spare none, and more have too many minorities to try each.
 const NODES_WITH_MINORITIES: RangeInclusive<u32> = 3..=7;
 
-impl RunSpec {
+impl Plan {
     /// Whether `value_size` has an effect. A user's server may still refuse such values, which its
     /// run finds out before the first call.
     pub fn takes_large_values(&self) -> bool {
@@ -61,8 +60,8 @@ impl RunSpec {
     /// The same plan without `findings.take_away`.
     pub(in crate::plan) fn without_take_away(&self) -> Plan {
         let mut spec = self.clone();
-        spec.change_keys(|keys| keys.findings.take_away = None);
-        spec.into_plan()
+        spec.keys.findings.take_away = None;
+        spec
     }
 
     /// Whether a trigger can wait for a sync. The lab sees syncs in the same way as it slows them.

@@ -1,8 +1,7 @@
-//! The keys of `scenario.toml` and `plan.toml` that [`Plan`](crate::Plan) has no field for.
+//! The keys whose defaults depend on no target, so that a plan takes them over from its scenario.
 //!
-//! Programs construct `Plan` and `Draft`, so these cannot gain fields. A new key is a field of
-//! [`ScenarioKeys`] and a row in `plan/keys`; files then read and write it as ordinary TOML. Skip
-//! its default when it is written, so that the plans that do not use it keep their bytes.
+//! A new key is a field of [`SharedKeys`] and a row in `plan/keys`. Skip its default when it is
+//! written, so that the plans that do not use it keep their bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,11 +22,11 @@ use crate::units::span;
 /// The most characters in a system's name, which has to fit into a report's headline.
 const NAME_MAX: usize = 80;
 
-/// The top-level keys and tables that were added after the first release.
+/// The top-level keys and tables that a scenario and its plan have in the same form.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
-pub struct ScenarioKeys {
+pub struct SharedKeys {
     /// The name of the system under test in reports.
     #[serde(deserialize_with = "name")]
     pub name: Option<String>,
@@ -38,7 +37,7 @@ pub struct ScenarioKeys {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(in crate::plan) from_environment: BTreeSet<VariableName>,
     /// The table `[variables]`. It may hold the values of secrets, so it is read through
-    /// [`RunSpec`](crate::RunSpec).
+    /// [`Plan`](crate::Plan).
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(in crate::plan) variables: BTreeMap<VariableName, VariableValue>,
     /// The time after the last heal within which every node must serve.

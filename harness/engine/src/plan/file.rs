@@ -1,134 +1,171 @@
-//! Reads and writes the files of plans and scenarios, in which no table is hidden in a string.
+//! Reads scenarios and plans from their files, and writes plans.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use toml::Spanned;
 use toml::de::{DeTable, DeValue, Deserializer, Error, ValueDeserializer};
 
-use super::{KEYS, PROMISE, SYSTEM, Settings, VIRTUAL};
-use super::{put_chosen, put_table, to_toml};
+use super::draft::WorkloadDraft;
+use super::keys::{advised, names};
+use super::tables::shared_keys::SharedKeys;
+use super::virtual_lab::Virtual;
+use super::{Plan, PlanError, Scenario, VERSION};
 use crate::fault::DeclaredFaults;
-use crate::plan::draft::Draft;
-use crate::plan::keys::advised;
-use crate::plan::spec::RunSpec;
-use crate::plan::spec::keys::ScenarioKeys;
-use crate::plan::virtual_lab::Virtual;
-use crate::plan::{Plan, PlanError, Scenario, VERSION};
+use crate::labs::LabKind;
 use crate::scenario::own_test::OwnTest;
-use crate::scenario::{Description, External, OwnSystem};
-use crate::workload::WorkloadKind;
+use crate::scenario::{Description, External};
+use crate::workload::{WorkloadKind, WorkloadParams};
 
-const EXTERNAL: &str = crate::labs::LabKind::External.name();
+const SYSTEM: &str = "system";
+const EXTERNAL: &str = LabKind::External.name();
+const VIRTUAL: &str = LabKind::Virtual.name();
 
-impl Plan {
-    /// The text of `plan.toml`. Reading it gives the same plan, but
-    /// [without its secrets](RunSpec::without_secrets).
-    pub fn to_toml(&self) -> String {
-        let spec = RunSpec::of(self).without_secrets();
-        let mut plan = spec.plan;
-        let mut tables = Settings::new();
-        if let Some(system) = spec.system
-            && plan.settings.remove(SYSTEM).is_some()
-        {
-            plan.system = None;
-            put_table(SYSTEM, &system, &mut tables);
-        }
-        tables.extend(plan.settings.remove_entry(VIRTUAL));
-        let tables = String::from_iter(tables.into_values().map(|table| format!("\n{table}")));
-        // Plain keys must stand before the first table of the file.
-        let keys = format!("\n{}", plan.settings.remove(KEYS).unwrap_or_default());
-        let (keys, more) = keys.split_at(keys.find("\n[").unwrap_or(keys.len()));
-        let gap = if keys.is_empty() { "\n" } else { "" };
-        let head = "# A Testimony plan: `testimony run FILE` does the same again.";
-        format!("{head}{keys}{gap}{}{more}{tables}", to_toml(&plan))
-    }
-
-    /// Reads `plan.toml`. A scenario with gaps is read by [`Draft::from_toml`].
-    ///
-    /// # Errors
-    /// If the text is no TOML, has an unknown key, lacks one, or describes an impossible run.
-    pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let plan = read(text, |plan: &mut Plan| {
-            (&mut plan.system, &mut plan.settings)
-        });
-        let plan = plan.map_err(|error| quoting(advised(error, text), text))?;
-        check_version(plan.version)?;
-        let spec = RunSpec::try_from(plan)?;
-        spec.validate()?;
-        Ok(spec.plan)
-    }
-}
-
-impl Draft {
+impl Scenario {
     /// Reads a scenario or a plan.
     ///
     /// # Errors
     /// If the text is no TOML, has an unknown key, or a value of the wrong kind; the error shows
     /// the place.
     pub fn from_toml(text: &str) -> Result<Self, PlanError> {
-        let draft = read(text, |draft: &mut Draft| {
-            (&mut draft.system, &mut draft.settings)
-        });
-        let draft = draft.map_err(|error| quoting(advised(error, text), text))?;
-        check_version(draft.version.unwrap_or(VERSION))?;
-        Ok(draft)
+        let scenario = read(text).map_err(|error| quoting(advised(error, text), text))?;
+        match scenario.version {
+            None | Some(VERSION) => Ok(scenario),
+            Some(version) => Err(PlanError::Version { version }),
+        }
     }
 }
 
-fn check_version(version: u32) -> Result<(), PlanError> {
-    match version {
-        VERSION => Ok(()),
-        version => Err(PlanError::Version { version }),
+impl Plan {
+    /// Reads `plan.toml`, which is a scenario without gaps. No default enters, so a stored plan
+    /// stays the same run whatever the defaults become.
+    ///
+    /// # Errors
+    /// If the text is no scenario, lacks a key, or describes an impossible run.
+    pub fn from_toml(text: &str) -> Result<Self, PlanError> {
+        let stored = Scenario::from_toml(text)?;
+        if stored.nemesis.is_some() {
+            return Err(PlanError::Undrawn);
+        }
+
+        let plan = Plan {
+            promise: stored.parse_promise()?,
+            level: stored.parse_level()?,
+            version: required(stored.version, "version")?,
+            seed: required(stored.seed, "seed")?,
+            target: required(stored.target, "target")?,
+            lab: required(stored.lab, "lab")?,
+            nodes: required(stored.nodes, "nodes")?,
+            clients: required(stored.clients, "clients")?,
+            rate: required(stored.rate, "rate")?,
+            warm_up: required(stored.warm_up, "warm_up")?,
+            time: required(stored.time, "time")?,
+            recovery: required(stored.recovery, "recovery")?,
+            final_reads: required(stored.final_reads, "final_reads")?,
+            call_timeout: required(stored.call_timeout, "call_timeout")?,
+            verify_timeout: required(stored.verify_timeout, "verify_timeout")?,
+            start_wait: required(stored.start_wait, "start_wait")?,
+            workload: whole_workload(&required(stored.workload, "workload")?)?,
+            injections: stored.injections.unwrap_or_default(),
+            virtual_lab: stored.virtual_lab.unwrap_or_default(),
+            mode: stored.mode,
+            bug: stored.bug,
+            clients_at: stored.clients_at,
+            program: stored.program,
+            site_delays: stored.site_delays,
+            isolation: stored.isolation,
+            settings: stored.settings,
+            script: stored.script,
+            external: stored.external,
+            keys: stored.keys,
+            system: stored.system,
+        };
+        plan.validate()?;
+        Ok(plan)
+    }
+
+    /// The text of `plan.toml`. Reading it gives the same plan, but
+    /// [without its secrets](Self::without_secrets).
+    pub fn to_toml(&self) -> String {
+        let mut plan = self.clone().without_secrets();
+        plan.settings = plan.listed_settings();
+
+        // Plain keys must stand before the first table of the file.
+        let shared = format!("\n{}", toml_of(&plan.keys));
+        let (keys, tables) = shared.split_at(shared.find("\n[").unwrap_or(shared.len()));
+        let gap = if keys.is_empty() { "\n" } else { "" };
+        let head = "# A Testimony plan: `testimony run FILE` does the same again.";
+        let mut text = format!("{head}{keys}{gap}{}{tables}", toml_of(&plan));
+
+        if let Some(system) = &plan.system {
+            text += &format!("\n{}", toml_of(&BTreeMap::from([(SYSTEM, system)])));
+        }
+        if plan.lab_kind().row().has_interleavings || plan.virtual_lab != Virtual::default() {
+            let table = BTreeMap::from([(VIRTUAL, &plan.virtual_lab)]);
+            text += &format!("\n{}", toml_of(&table));
+        }
+        text
     }
 }
 
-/// Reads a plan or a draft. Keys for which the struct has no field are stored as hidden settings;
-/// `fields` gives access to its `system` and its `settings`.
-fn read<T: DeserializeOwned>(
-    text: &str,
-    fields: fn(&mut T) -> (&mut Option<OwnSystem>, &mut Settings),
-) -> Result<T, Error> {
+fn toml_of(value: &impl Serialize) -> String {
+    toml::to_string(value).expect("a plan is tables, words and 64-bit numbers")
+}
+
+fn required<T>(value: Option<T>, key: &'static str) -> Result<T, PlanError> {
+    value.ok_or(PlanError::Incomplete { key })
+}
+
+fn whole_workload(stored: &WorkloadDraft) -> Result<WorkloadParams, PlanError> {
+    Ok(WorkloadParams {
+        name: required(stored.name, "workload.name")?,
+        keys: required(stored.keys, "workload.keys")?,
+        operations_per_key: required(stored.operations_per_key, "workload.operations_per_key")?,
+        unknowns_per_key: required(stored.unknowns_per_key, "workload.unknowns_per_key")?,
+        roam: required(stored.roam, "workload.roam")?,
+        contention: required(stored.contention, "workload.contention")?,
+        burst: required(stored.burst, "workload.burst")?,
+        read_back: required(stored.read_back, "workload.read_back")?,
+        final_reads: required(stored.final_reads, "workload.final_reads")?,
+        offsets: stored.offsets.unwrap_or(0),
+        mix: required(stored.mix, "workload.mix")?,
+    })
+}
+
+fn read(text: &str) -> Result<Scenario, Error> {
     let mut file = DeTable::parse(text)?;
-    move_promise(file.get_mut());
     rename_weights(file.get_mut());
 
-    // `T` refuses unknown keys, so those for which it has no field are taken out first.
-    let mut extras = take_extra_keys(&mut file)?;
-    let chosen_faults = std::mem::take(&mut extras.chosen_faults);
-    let mut value = T::deserialize(Deserializer::from(file))?;
-
-    let (system, settings) = fields(&mut value);
-    *system = extras.hide_tables(settings);
-    put_chosen(&chosen_faults, settings);
-    Ok(value)
-}
-
-/// Removes from the file all that a plan has no field for, and returns it as a scenario.
-fn take_extra_keys(file: &mut Spanned<DeTable<'_>>) -> Result<Scenario, Error> {
-    let mut system: Option<Description> = take_optional(file, SYSTEM)?;
-    let own_test = split_off_own_test(&mut system);
-
     // The names of the user's faults have to become kinds before the nemesis and triggers are read.
+    let mut system: Option<Description> = take_optional(&mut file, SYSTEM)?;
+    let own_test = split_off_own_test(&mut system);
     let external = read_external(file.get_ref())?;
     let declared = DeclaredFaults::new(&own_test, external.as_ref());
     let chosen = rename_faults(file.get_mut(), &declared);
 
-    let virtual_lab: Option<Virtual> = take_optional(file, VIRTUAL)?;
-    let mut keys: ScenarioKeys = take(file, ScenarioKeys::NAMES)?;
+    // These are read apart, since serde's `flatten` would lose the places of errors.
+    let mut keys: SharedKeys = take(&mut file, &names::<SharedKeys>())?;
     keys.own_test = own_test;
     for (trigger, names) in keys.triggers.iter_mut().zip(chosen.triggers) {
         trigger.faults.extend(names);
     }
-    Ok(Scenario {
-        keys,
+
+    let mut scenario = Scenario {
         system,
-        virtual_lab,
+        keys,
         chosen_faults: chosen.nemesis,
-        ..Scenario::default()
-    })
+        ..Scenario::deserialize(Deserializer::from(file))?
+    };
+
+    // `[settings]` may name the property too, but a `promise` at the top comes first.
+    let promise = scenario.promise.take();
+    for (name, value) in std::mem::take(&mut scenario.settings) {
+        scenario.set(&name, value);
+    }
+    scenario.promise = promise.or(scenario.promise);
+    Ok(scenario)
 }
 
 /// Takes the user's own test out of `[system]`. A table that held only that describes no system,
@@ -168,20 +205,6 @@ fn take<T: DeserializeOwned>(file: &mut Spanned<DeTable<'_>>, names: &[&str]) ->
         .iter()
         .filter_map(|name| file.get_mut().remove_entry(*name));
     T::deserialize(Deserializer::from(Spanned::new(span, entries.collect())))
-}
-
-/// A scenario's top-level `promise` is read as if it stood under `[settings]`.
-fn move_promise(file: &mut DeTable<'_>) {
-    let Some((name, promise)) = file.remove_entry(PROMISE) else {
-        return;
-    };
-    let none = Spanned::new(name.span(), DeValue::Table(DeTable::new()));
-    let settings = file
-        .entry(Spanned::new(name.span(), "settings".into()))
-        .or_insert(none);
-    if let DeValue::Table(settings) = settings.get_mut() {
-        settings.insert(name, promise);
-    }
 }
 
 /// Renames the keys of `workload.mix` from the workload's own names to the fields of `Mix`.

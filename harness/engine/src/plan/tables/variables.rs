@@ -3,14 +3,14 @@
 //! A variable is a secret if the scenario declares it as one, or if its value is
 //! [private](is_private) because it came from the environment. A plan in memory may hold the value
 //! of a secret. Its file never does: [`Plan::to_toml`](crate::Plan::to_toml) writes it
-//! [without its secrets](RunSpec::without_secrets).
+//! [without its secrets](Plan::without_secrets).
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::RunSpec;
-use super::keys::{ScenarioKeys, VariableName, VariableValue};
+use super::shared_keys::{SharedKeys, VariableName, VariableValue};
+use crate::plan::Plan;
 use crate::plan::PlanError;
-use crate::plan::draft::Draft;
+use crate::plan::Scenario;
 use crate::plan::virtual_lab::SEARCH_PATHS;
 use crate::scenario::secrets::{self, Secrets};
 use crate::scenario::{Description, External, variables_in};
@@ -38,42 +38,36 @@ fn collect_texts(value: toml::Value, texts: &mut Vec<String>) {
     }
 }
 
-impl Draft {
+impl Scenario {
     /// Lets the `environment` override the scenario's variables and secrets. A plan records only
     /// the name of such a variable, unless the scenario itself contains the value.
-    ///
-    /// # Errors
-    /// If the draft's settings hold a table that cannot be read.
-    pub fn take_variables(&mut self, environment: Environment<'_>) -> Result<(), PlanError> {
-        let system = self.description();
-        let external = self.external.clone();
-        let mut scenario = Vec::new();
+    pub fn take_variables(&mut self, environment: Environment<'_>) {
+        let mut texts = Vec::new();
         if let Ok(written) = toml::Value::try_from(&*self) {
-            collect_texts(written, &mut scenario);
+            collect_texts(written, &mut texts);
         }
 
-        self.change_keys(|keys| {
-            let defaults = keys.values();
-            scenario.extend(defaults.values().cloned());
-            let declared_secrets = keys.declared_secrets(system.as_ref(), external.as_ref());
-            for name in keys.declared(system.as_ref(), external.as_ref()) {
-                let Some(value) = environment(&name).filter(|value| !value.is_empty()) else {
-                    continue;
-                };
-                keys.set(&name, &value);
+        let system = self.system.as_ref();
+        let external = self.external.as_ref();
+        let defaults = self.keys.values();
+        let declared_secrets = self.keys.declared_secrets(system, external);
+        for name in self.keys.declared(system, external) {
+            let Some(value) = environment(&name).filter(|value| !value.is_empty()) else {
+                continue;
+            };
+            self.keys.set(&name, &value);
 
-                // A declared secret is asked for anyway, unless a default could take its place.
-                let has_default = defaults.get(&name).is_some_and(|text| !text.is_empty());
-                let is_asked_for = declared_secrets.contains(&name) && !has_default;
-                if !is_asked_for && is_private(&name, &value, &scenario) {
-                    keys.from_environment.insert(VariableName(name));
-                }
+            // A declared secret is asked for anyway, unless a default could take its place.
+            let has_default = defaults.get(&name).is_some_and(|text| !text.is_empty());
+            let is_asked_for = declared_secrets.contains(&name) && !has_default;
+            if !is_asked_for && is_private(&name, &value, &texts) {
+                self.keys.from_environment.insert(VariableName(name));
             }
-        })
+        }
     }
 }
 
-impl RunSpec {
+impl Plan {
     /// The `[variables]` that are no secrets, with the values of this run.
     pub fn variables(&self) -> BTreeMap<String, String> {
         let mut variables = self.keys.values();
@@ -92,7 +86,7 @@ impl RunSpec {
     #[doc(hidden)]
     pub fn declared_secrets(&self) -> BTreeSet<String> {
         self.keys
-            .declared_secrets(self.description(), self.external.as_ref())
+            .declared_secrets(self.system.as_ref(), self.external.as_ref())
     }
 
     /// The variables whose values came from the environment, and for which no default may stand in.
@@ -114,12 +108,12 @@ impl RunSpec {
         let mut scenario = self.texts_of_system();
         scenario.extend(self.variables().into_values());
         let is_private = is_private(name, value, &scenario);
-        self.change_keys(|keys| {
-            keys.set(name, value);
-            if is_private {
-                keys.from_environment.insert(VariableName(name.to_owned()));
-            }
-        });
+        self.keys.set(name, value);
+        if is_private {
+            self.keys
+                .from_environment
+                .insert(VariableName(name.to_owned()));
+        }
     }
 
     /// Gives a variable or a secret a value, as `--set` does. The plan records that value, unless
@@ -130,20 +124,18 @@ impl RunSpec {
     pub fn set_variable(&mut self, name: &str, value: &str) -> Result<(), PlanError> {
         self.check_declared(name)?;
         let is_declared_secret = self.declared_secrets().contains(name);
-        self.change_keys(|keys| {
-            if is_declared_secret {
-                keys.hold(name, value);
-            } else {
-                keys.set(name, value);
-            }
-        });
+        if is_declared_secret {
+            self.keys.hold(name, value);
+        } else {
+            self.keys.set(name, value);
+        }
         Ok(())
     }
 
     /// The same run with one more variable, which a lab defines for the user's programs.
     #[must_use]
-    pub fn with_variable(mut self, name: &str, value: &str) -> RunSpec {
-        self.change_keys(|keys| keys.set(name, value));
+    pub fn with_variable(mut self, name: &str, value: &str) -> Plan {
+        self.keys.set(name, value);
         self
     }
 
@@ -188,12 +180,10 @@ impl RunSpec {
 
     /// Makes a secret of a variable, and holds its value in memory.
     pub fn add_secret(&mut self, name: &str, value: &str) {
-        self.change_keys(|keys| {
-            if !keys.secrets.iter().any(|secret| secret.0 == name) {
-                keys.secrets.push(VariableName(name.to_owned()));
-            }
-            keys.hold(name, value);
-        });
+        if !self.keys.secrets.iter().any(|secret| secret.0 == name) {
+            self.keys.secrets.push(VariableName(name.to_owned()));
+        }
+        self.keys.hold(name, value);
     }
 
     /// Turns each password in `[external.nodes]` into a secret, which is named after the first
@@ -201,7 +191,6 @@ impl RunSpec {
     pub fn name_passwords(&mut self) {
         let mut names = BTreeMap::new();
         for (node, endpoint) in self
-            .plan
             .external
             .iter_mut()
             .flat_map(|external| &mut external.nodes)
@@ -218,26 +207,19 @@ impl RunSpec {
 
     /// The run as its file has it, with the names of its secrets and none of their values.
     #[must_use]
-    pub fn without_secrets(mut self) -> RunSpec {
+    pub fn without_secrets(mut self) -> Plan {
         self.name_passwords();
         let names = self.secret_names();
-        if !names.is_empty() {
-            let declared = self.declared_secrets();
-            self.change_keys(|keys| {
-                keys.variables.retain(|name, _| !names.contains(&name.0));
-                if !declared.is_empty() {
-                    keys.forget_hashes_of(&declared);
-                }
-            });
+        let declared = self.declared_secrets();
+        self.keys
+            .variables
+            .retain(|name, _| !names.contains(&name.0));
+        if !declared.is_empty() {
+            self.keys.forget_hashes_of(&declared);
         }
-        let mut inherited = self.virtual_lab.environment.keys();
-        if inherited.any(|name| names.contains(name)) {
-            self.with_virtual_lab(|settings| {
-                settings.environment.retain(|name, _| !names.contains(name));
-            })
-        } else {
-            self
-        }
+        let inherited = &mut self.virtual_lab.environment;
+        inherited.retain(|name, _| !names.contains(name));
+        self
     }
 
     /// Checks that every `{var.NAME}` is declared.
@@ -250,7 +232,7 @@ impl RunSpec {
     /// The texts of `[system]`, with all its commands and requests.
     #[doc(hidden)]
     pub fn texts_of_system(&self) -> Vec<String> {
-        let mut texts = Vec::from_iter(self.description().map(Description::to_toml));
+        let mut texts = Vec::from_iter(self.system.as_ref().map(Description::to_toml));
         texts.extend(self.texts_of_own_test());
         texts
     }
@@ -274,7 +256,7 @@ impl RunSpec {
     fn check_declared(&self, name: &str) -> Result<(), PlanError> {
         let declared = self
             .keys
-            .declared(self.description(), self.external.as_ref());
+            .declared(self.system.as_ref(), self.external.as_ref());
         if declared.contains(name) {
             Ok(())
         } else {
@@ -286,7 +268,7 @@ impl RunSpec {
     }
 }
 
-impl ScenarioKeys {
+impl SharedKeys {
     fn values(&self) -> BTreeMap<String, String> {
         let variables = self.variables.clone().into_iter();
         variables.map(|(name, value)| (name.0, value.0)).collect()

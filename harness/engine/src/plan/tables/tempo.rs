@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use testimony_core::Function;
 
-use super::RunSpec;
 use crate::fault::{Fault, FaultKind, PlannedInjection};
+use crate::plan::Plan;
 use crate::plan::PlanError;
 use crate::scenario::Description;
 
@@ -61,7 +61,7 @@ impl Tempo {
     }
 }
 
-impl RunSpec {
+impl Plan {
     /// Lets drawn faults of the default lengths follow the failover of a user's system. The other
     /// targets have profiles whose lengths fit their time-outs.
     pub(in crate::plan) fn measure_tempo(&mut self) {
@@ -69,14 +69,14 @@ impl RunSpec {
             measured: true,
             ..Tempo::default()
         };
-        let is_led = self.description().is_some_and(Description::is_led);
+        let is_led = self.system.as_ref().is_some_and(Description::is_led);
         if is_led
             && self
                 .injections
                 .iter()
                 .any(|injection| tempo.measures(injection))
         {
-            self.change_keys(|keys| keys.tempo = keys.tempo.take().or(Some(tempo)));
+            self.keys.tempo = self.keys.tempo.take().or(Some(tempo));
         }
     }
 

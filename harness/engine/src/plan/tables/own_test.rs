@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::RunSpec;
 use crate::fault::{DeclaredFaults, Fault, FaultKind};
 use crate::labs::NodeSource;
+use crate::plan::Plan;
 use crate::plan::draft::NemesisDraft;
 use crate::plan::{PlanError, TargetInfo};
 use crate::scenario::Aim;
@@ -14,7 +14,7 @@ use crate::workload::{DeclaredOperation, Workload, WorkloadKind};
 
 const NAME_MAX: usize = 60;
 
-impl RunSpec {
+impl Plan {
     /// The faults that the scenario declares.
     pub fn declared_faults(&self) -> DeclaredFaults {
         DeclaredFaults::new(&self.keys.own_test, self.external.as_ref())
@@ -104,7 +104,7 @@ impl RunSpec {
     pub fn operations(&self) -> Vec<String> {
         match &self.keys.own_test.workload {
             Some(workload) => workload.operations.keys().cloned().collect(),
-            None => self.plan.operations(),
+            None => self.workload.name.system_operations(&self.workload.mix),
         }
     }
 
@@ -182,7 +182,7 @@ impl RunSpec {
             problem
         } else if needs_leader && is_leaderless {
             "it needs a leader, but no node says that it leads: describe [system.leader]"
-        } else if fault.requests().next().is_some() && self.description().is_none() {
+        } else if fault.requests().next().is_some() && self.system.as_ref().is_none() {
             "requests are for a system of your own: give a command, such as curl with {url}"
         } else if fault.exits && self.lab_kind().row().nodes == NodeSource::Running {
             "this lab sees no exits and restarts no node: use `verify` and `heal`, not `exits`"
@@ -241,7 +241,7 @@ impl RunSpec {
                 "service" => nodes == Containers,
                 "peer-port" => nodes == Started,
                 word if word.starts_with("extra-port") => {
-                    nodes == Started && self.description().is_some()
+                    nodes == Started && self.system.as_ref().is_some()
                 }
                 _ => nodes != Stdio,
             }
@@ -253,8 +253,12 @@ impl RunSpec {
         let nodes = self.lab_kind().row().nodes;
         // A workload either lists operations for a client program, or is a program itself.
         let is_program = workload.operations.is_empty();
-        let client = self.description().and_then(|system| system.client.as_ref());
-        let needs_history = self.promise().is_some() || self.keys.require_availability.is_some();
+        let client = self
+            .system
+            .as_ref()
+            .and_then(|system| system.client.as_ref());
+        let needs_history =
+            self.weaker_promise().is_some() || self.keys.require_availability.is_some();
 
         let problem = if matches!(nodes, NodeSource::Simulated | NodeSource::Stdio) {
             "the nodes of this lab have no addresses that a program could call"
@@ -276,7 +280,8 @@ impl RunSpec {
     /// Whether the scenario has a key that works only if the run sees each call as it happens.
     fn needs_to_see_calls(&self) -> bool {
         let replica = self
-            .description()
+            .system
+            .as_ref()
             .and_then(|system| system.replica.as_ref());
         self.script.is_some()
             || self.keys.require_progress.is_some()
@@ -286,7 +291,7 @@ impl RunSpec {
 
     fn findings_problem(&self) -> Option<&'static str> {
         let rules = &self.keys.findings;
-        let has_status = self.description().is_some_and(|system| {
+        let has_status = self.system.as_ref().is_some_and(|system| {
             system.leader.is_some() || system.ready.is_some() || system.client.is_some()
         });
         let problem = if rules.agree.iter().any(|pointer| !pointer.starts_with('/')) {

@@ -1,18 +1,18 @@
 //! The services of a plan: servers beside the nodes, which `[system.services]` describes or
 //! `[compose]` names.
 
-use super::RunSpec;
-use super::keys::ScenarioKeys;
+use super::shared_keys::SharedKeys;
 use crate::cluster::node::NodeName;
 use crate::fault::Selector;
 use crate::labs::NodeSource;
+use crate::plan::Plan;
 use crate::plan::PlanError;
 use crate::scenario::Description;
 
 /// The most services in a plan. Each needs an address, and a link to each node.
 const SERVICES_MAX: usize = 9;
 
-impl ScenarioKeys {
+impl SharedKeys {
     pub(in crate::plan) fn service_names(&self, system: Option<&Description>) -> Vec<NodeName> {
         let started = system.into_iter().flat_map(|system| system.services.keys());
         let composed = self.compose.iter().flat_map(|compose| &compose.services);
@@ -21,11 +21,11 @@ impl ScenarioKeys {
     }
 }
 
-impl RunSpec {
+impl Plan {
     /// The names of the services. A link or a pause names a service as it does a node.
     #[doc(hidden)]
     pub fn service_names(&self) -> Vec<NodeName> {
-        self.keys.service_names(self.description())
+        self.keys.service_names(self.system.as_ref())
     }
 
     /// Refuses a service that the lab cannot run, or whose faults would test nothing.
@@ -41,7 +41,7 @@ impl RunSpec {
         }
 
         // The remaining rules are about `[system.services]`.
-        let system = self.description()?;
+        let system = self.system.as_ref()?;
         if !system.services.is_empty() && self.lab_kind().row().nodes != NodeSource::Started {
             return Some(format!(
                 "the {} lab does not start [system.services]: remove them. With a compose file, \

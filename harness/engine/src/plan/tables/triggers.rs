@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use super::RunSpec;
 use crate::fault::{FaultKind, PlannedInjection};
 use crate::labs::{Capability, NodeSource};
+use crate::plan::Plan;
 use crate::plan::PlanError;
 use crate::trigger::{EventPattern, Strike, StrikeLog, Trigger};
 
-impl RunSpec {
+impl Plan {
     /// The kinds of the planned injections, and of the strikes that triggers may make.
     pub fn fault_kinds(&self) -> impl Iterator<Item = FaultKind> {
         let planned = self.injections.iter().map(|injection| injection.kind);
@@ -30,10 +30,9 @@ impl RunSpec {
     /// Each can then be left out by itself. If the [calls are listed](crate::Plan::scripted) too,
     /// the simulated lab makes the same run again.
     #[must_use]
-    pub fn pinned(&self, log: &StrikeLog) -> RunSpec {
-        let mut spec = self.clone();
-        spec.change_keys(|keys| keys.triggers.clear());
-        let plan = &mut spec.plan;
+    pub fn pinned(&self, log: &StrikeLog) -> Plan {
+        let mut plan = self.clone();
+        plan.keys.triggers.clear();
         plan.time = extended_fault_phase(plan.time, log);
 
         // Drop each planned kill at an election that has fired: the log has it under the same id,
@@ -51,7 +50,7 @@ impl RunSpec {
             }
         }
         plan.injections.sort_by_key(|injection| injection.at);
-        spec
+        plan
     }
 
     pub(in crate::plan) fn check_triggers(&self) -> Result<(), PlanError> {
