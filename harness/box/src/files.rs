@@ -269,7 +269,7 @@ fn track_possible_library(
 ) -> Result<()> {
     // Loading a library makes the cached mappings out of date.
     machine.process(call.process)?.mappings = None;
-    if machine.behaviours.seeds_random_device && is_cpp_library(path) {
+    if is_cpp_library(path) {
         machine.process(call.process)?.cpp_library = Some(OpenFile {
             number: descriptor,
             path: path.to_owned(),

@@ -18,7 +18,6 @@ use rustix::io::{Errno, Result};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 use testimony_engine::Moments;
 use testimony_engine::Nanos;
-use testimony_engine::plan::virtual_lab::Behaviours;
 
 use crate::clocks::{Clock, NEVER, START};
 use crate::kernel::tracee::{Stop, Tracee};
@@ -42,7 +41,8 @@ pub(crate) struct Machine {
     pub(crate) moment: u64,
     pub(crate) scheduler: Scheduler,
     pub(crate) journal: Journal,
-    pub(crate) behaviours: Behaviours,
+    /// Whether the box skips work that tests nothing; see [`Order::lean`].
+    pub(crate) is_lean: bool,
     /// Whether a disk's size has been limited, so that it can become full.
     pub(crate) disks_can_fill_up: bool,
     /// The hosts on which a program has asked to pin a thread to one core.
@@ -78,7 +78,7 @@ impl Machine {
             moment: START,
             scheduler: Scheduler::new(order.seed, order.interleaving),
             journal: Journal::new(order.trace)?,
-            behaviours: order.behaviours(),
+            is_lean: order.lean,
             disks_can_fill_up: false,
             pinning_hosts: BTreeSet::new(),
             first_process: first,
@@ -184,10 +184,7 @@ impl Machine {
     /// The caller's timer and signal descriptors. Linux never lets a program write to them, unlike
     /// the eventfds that stand in for them.
     pub(crate) fn read_only_descriptors(&self, call: &Call) -> impl Iterator<Item = i32> {
-        let mut process = None;
-        if self.behaviours.has_read_only_descriptors {
-            process = self.processes.get(&call.process);
-        }
+        let process = self.processes.get(&call.process);
         process.into_iter().flat_map(Process::emulated)
     }
 

@@ -25,7 +25,7 @@ use std::rc::Rc;
 use rustix::event::PollFlags;
 use rustix::io::{Errno, Result};
 use rustix::net::{self, sockopt};
-use testimony_engine::plan::virtual_lab::{Behaviours, Difference};
+use testimony_engine::plan::virtual_lab::Difference;
 
 use crate::kernel::{int, register};
 use crate::machine::Machine;
@@ -43,7 +43,6 @@ use relay::Relay;
 use socket::{Handshake, Socket, State, index_in};
 
 pub(crate) struct Network {
-    behaviours: Behaviours,
     /// Every socket that there has been. The supervisor does not see when one is closed.
     sockets: Vec<Socket>,
     /// The index of the socket that a program's open file stands for.
@@ -64,7 +63,6 @@ pub(crate) struct Network {
 impl Network {
     pub(crate) fn new(order: &Order) -> Result<Self> {
         Ok(Network {
-            behaviours: order.behaviours(),
             sockets: Vec::new(),
             indexes: BTreeMap::new(),
             bound: BTreeMap::new(),
@@ -99,7 +97,7 @@ impl Network {
             libc::AF_INET | libc::AF_INET6 => self.create_emulated_socket(machine, call, family),
             libc::AF_NETLINK => {
                 // The kernel cannot list emulated sockets. Refuse, so that `ss` reads `/proc`.
-                if protocol == libc::NETLINK_SOCK_DIAG && self.behaviours.lists_listeners {
+                if protocol == libc::NETLINK_SOCK_DIAG {
                     return Err(Errno::PROTONOSUPPORT);
                 }
                 self.list_interfaces(machine, call)
@@ -174,9 +172,6 @@ impl Network {
 
     /// Where the bytes arrive that the socket with this index sends to the address `asked`.
     fn destination(&self, index: usize, mut asked: SocketAddr) -> Result<SocketAddr> {
-        if !self.behaviours.has_address_rules {
-            return self.hosts.destination(asked);
-        }
         let socket = &self.sockets[index];
         let own = socket.local.map(|local| local.ip());
         let own = own.filter(|ip| !ip.is_unspecified());
@@ -250,9 +245,7 @@ impl Network {
             let mailbox = self.mailboxes.get(&index);
             return Ok(mailbox.and_then(|mailbox| mailbox.connected_to));
         };
-        if self.behaviours.has_tcp_states
-            && matches!(self.state(index, of)?, State::SynSent | State::Close)
-        {
+        if matches!(self.state(index, of)?, State::SynSent | State::Close) {
             return Ok(None);
         }
         Ok(self.sockets[peer].local)

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use testimony_engine::CodeSample;
-use testimony_engine::plan::virtual_lab::{Behaviours, CodeAddress, Revision};
+use testimony_engine::plan::virtual_lab::CodeAddress;
 
 use landmarks::{Breakpoint, Hold, Landmark, Standstill};
 
@@ -81,9 +81,6 @@ pub struct Order {
     /// preallocated files. The same seed then gives another run.
     #[serde(default)]
     pub lean: bool,
-    /// How the box answers system calls.
-    #[serde(default)]
-    pub revision: Revision,
     /// The instructions before which threads on the hosts may be held.
     #[serde(default)]
     pub breakpoints: Vec<CodeAddress>,
@@ -136,7 +133,6 @@ impl Order {
             trace: false,
             survey: false,
             lean: false,
-            revision: Default::default(),
             breakpoints: Vec::new(),
             hit: None,
             sampling: None,
@@ -145,14 +141,6 @@ impl Order {
             finds_loops: false,
             breakpoint: None,
         }
-    }
-
-    #[cfg_attr(
-        not(all(target_os = "linux", target_arch = "x86_64")),
-        expect(dead_code, reason = "only the supervisor asks")
-    )]
-    pub(crate) fn behaviours(&self) -> Behaviours {
-        Behaviours::of_box(self.revision, self.lean)
     }
 }
 

@@ -37,7 +37,6 @@ use crate::fault::FaultKind;
 use crate::fault::action::Action;
 use crate::fault::idleness::Idleness;
 use crate::finding::{Monitor, TakeAway};
-use crate::plan::virtual_lab::Behaviours;
 use crate::plan::{CALL_GRACE, Plan, Tempo};
 use crate::recording::summary::RunSummary;
 use crate::trigger::StrikeLog;
@@ -53,7 +52,6 @@ use pace::focus::{Focus, FocusEvent};
 use processes::{Caller, OpenCall, Processes, Purpose};
 use real_time::RealTime;
 use recovery::load::LoadLimit;
-use recovery::lower_rate::LowerRate;
 use recovery::majorities::Majorities;
 use signal::{Command, Phase, Signal};
 
@@ -65,7 +63,6 @@ const WAKE_MIN: Duration = Duration::from_millis(1);
 #[derive(Clone, Debug)]
 pub struct Conductor {
     plan: Plan,
-    behaviours: Behaviours,
     nodes: Vec<NodeName>,
     phase: Phase,
     /// The time of the latest signal.
@@ -81,7 +78,6 @@ pub struct Conductor {
     pace: Pace,
     focus: Option<Focus>,
     load: LoadLimit,
-    lower_rate: LowerRate,
     /// `sim.patience`, if the plan has one.
     patience: Option<Duration>,
     /// The calls that the plan lists. `None` if the workload draws them at random.
@@ -113,9 +109,8 @@ pub struct Conductor {
     served_nodes: BTreeSet<NodeName>,
     /// When each node got its first update after the last heal, or its first call that failed.
     first_request_at: BTreeMap<NodeName, Nanos>,
-    /// The outcomes of the workload's reads, which can add final reads. `None` for a stored plan
-    /// whose run must not get further final reads.
-    past_reads: Option<PastReads>,
+    /// The outcomes of the workload's reads, which can add final reads.
+    past_reads: PastReads,
     /// The final reads, once the workload's last calls have ended.
     final_reads: Option<FinalReads>,
     reading: ReadingTimes,
@@ -142,13 +137,10 @@ impl Conductor {
         // The monitor may require more time for recovery, so it comes with an adjusted plan.
         let (plan, monitor) = &monitoring::prepare(spec);
         let settings = &spec.keys;
-        // Plans stored by old versions must replay unchanged, so they get no extra final reads.
-        let may_add_final_reads = spec.has_whole_ending();
 
         Conductor {
             // What to run.
             plan: plan.clone(),
-            behaviours: spec.behaviours(),
             nodes: plan.node_names(),
 
             // How far the run has come.
@@ -173,7 +165,6 @@ impl Conductor {
             pace: Pace::new(plan),   // Spaces out the bursts of calls.
             focus: Focus::new(spec), // Slows down between faults.
             load: LoadLimit::new(spec),
-            lower_rate: LowerRate::new(spec), // Relieves an overloaded cluster.
             patience: settings.sim.patience,
 
             // The faults.
@@ -198,7 +189,7 @@ impl Conductor {
             first_recovery: None,
 
             // The final reads and the results.
-            past_reads: may_add_final_reads.then(PastReads::default),
+            past_reads: PastReads::default(),
             final_reads: None,
             reading: ReadingTimes::default(),
             monitor: monitor.clone(),
@@ -469,8 +460,6 @@ impl Conductor {
             return;
         }
         self.monitor_call(process, request, outcome);
-        let latency = self.now.since(request.invoked_at);
-        self.lower_rate.note_call(outcome, latency);
         if matches!(outcome, Ending::Ok(_)) && self.phase == Phase::Faults {
             self.summary.completed_during_faults += 1;
         }
@@ -620,8 +609,7 @@ impl Conductor {
             return;
         }
 
-        let rate = backlog_rate.or(self.lower_rate.rate());
-        self.pace.set_rate(rate.unwrap_or(self.plan.rate));
+        self.pace.set_rate(backlog_rate.unwrap_or(self.plan.rate));
         self.pace.started(self.now);
     }
 

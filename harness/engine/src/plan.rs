@@ -178,20 +178,6 @@ impl Plan {
         plan
     }
 
-    /// The behaviours of this plan's run. A stored plan of the virtual lab keeps its own.
-    pub fn behaviours(&self) -> virtual_lab::Behaviours {
-        if self.lab_kind().row().has_interleavings {
-            virtual_lab::Behaviours::of_virtual_lab(&self.virtual_lab)
-        } else {
-            virtual_lab::Behaviours::latest()
-        }
-    }
-
-    /// Whether the run writes `ending.json`.
-    pub fn has_whole_ending(&self) -> bool {
-        self.behaviours().has_whole_ending
-    }
-
     /// Whether every node has an IP address of its own, and so the same ports as the others.
     pub fn has_addresses(&self) -> bool {
         let lab = self.lab_kind().row();

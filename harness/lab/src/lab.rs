@@ -5,7 +5,7 @@ pub(crate) mod error;
 pub(crate) mod events;
 pub(crate) mod injection;
 pub(crate) mod packet_faults;
-pub(crate) mod sightings;
+pub(crate) mod sighting;
 pub(crate) mod verification;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,7 +23,7 @@ use death::Death;
 use error::LabError;
 use events::EventSink;
 use injection::Prepared;
-use sightings::Sighting;
+use sighting::Sighting;
 
 /// A cluster that a run can start, query, inject faults into and stop.
 pub(crate) trait Lab: Send + Sync {
@@ -79,11 +79,6 @@ pub(crate) trait Lab: Send + Sync {
     /// Whether every service shows that the nodes can use it. This may never return.
     fn are_services_ready(&self) -> BoxFuture<'_, bool> {
         Box::pin(async { true })
-    }
-
-    /// What the lab has seen of its nodes since the last call.
-    fn take_sightings(&self) -> Vec<Sighting> {
-        Vec::new()
     }
 
     /// Starts a node again that has ended by itself, unless it runs.
@@ -161,6 +156,8 @@ pub(crate) struct RunChannels {
     pub(crate) clock: Clock,
     /// Takes each node that ended although the lab did not ask it to.
     pub(crate) deaths: mpsc::UnboundedSender<Death>,
+    /// Takes the symptoms after which the lab goes on by itself.
+    pub(crate) sightings: mpsc::UnboundedSender<Sighting>,
     /// Takes the errors after which the run cannot go on.
     pub(crate) fatal_errors: mpsc::UnboundedSender<LabError>,
 }

@@ -70,9 +70,9 @@ const SYSTEMS: &[System] = &[
         quick_failover: zookeeper::QUICK_FAILOVER,
         add_promises: zookeeper::add_promises,
         server: Some((zookeeper::find, zookeeper::version)),
-        build: |options, demands, chosen| {
+        build: |options, _, chosen| {
             let target = zookeeper::ZooKeeperTarget::with_program(&options, chosen)?;
-            Ok(Arc::new(target.for_demands(demands)))
+            Ok(Arc::new(target))
         },
     },
     System {

@@ -207,9 +207,9 @@ mod tests {
 
     use super::*;
 
-    /// Programs can read these bytes, so a stored run may depend on each of them.
+    /// Programs can read these bytes, so every build has to make the same ones.
     #[test]
-    fn the_image_is_that_of_earlier_releases() {
+    fn every_build_makes_the_same_image() {
         assert_eq!(xxh64(&image(), 0), 9_503_764_379_612_983_305);
     }
 }

@@ -11,7 +11,7 @@ pub(crate) fn fallocate(machine: &Machine, call: &Call, file: &Descriptor) -> An
     let [_, _, offset, length, ..] = call.args;
     let end = offset.saturating_add(length);
     let is_plain = call.int(1) == 0 && length > 0;
-    let has_grown = machine.behaviours.is_lean
+    let has_grown = machine.is_lean
         && !machine.disks_can_fill_up
         && is_plain
         && fstat(file)?.st_size.cast_unsigned() <= end

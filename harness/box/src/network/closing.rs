@@ -103,12 +103,7 @@ impl Network {
         };
         let state = self.state(index, on)?;
         let socket = &mut self.sockets[index];
-        let is_closed = if self.behaviours.has_tcp_states {
-            state == State::Close
-        } else {
-            socket.is_reset || socket.peer.is_none() && !socket.is_listening
-        };
-        if is_closed && !socket.is_udp {
+        if state == State::Close && !socket.is_udp {
             return Err(Errno::NOTCONN);
         }
         if socket.handshake == Handshake::Completed {

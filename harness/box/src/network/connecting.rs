@@ -73,12 +73,6 @@ impl Network {
             return retry_soon(machine);
         }
 
-        // Older versions returned the result at once. Do the same when replaying one of their runs.
-        let replays_older_version = !self.behaviours.has_tcp_states;
-        if replays_older_version {
-            return connected.and(Reply::DONE);
-        }
-
         // A Unix socket connects within the call, but TCP does not. So the result is kept until the
         // program asks for it, or waits for it.
         self.store_handshake_result(socket_index, endpoints, connected)?;

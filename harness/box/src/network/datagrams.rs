@@ -38,9 +38,8 @@ const QUEUE_TIME_MAX: u64 = SECOND;
 /// The state of a UDP socket, besides its address.
 pub(super) struct Mailbox {
     feed: OwnedFd,
-    /// The sender of each unread datagram, oldest first. Without UDP states, `None` stands for
-    /// a pending `ECONNREFUSED`.
-    senders: VecDeque<Option<SocketAddr>>,
+    /// The sender of each unread datagram, oldest first.
+    senders: VecDeque<SocketAddr>,
     /// The only address that the socket talks to, if it is connected.
     pub(super) connected_to: Option<SocketAddr>,
     /// The address that the socket was bound to before `connect` chose a source address.
@@ -99,7 +98,7 @@ impl Mailbox {
     }
 
     /// Puts a datagram into the socket, or drops it if the socket is full.
-    fn put(&mut self, from: Option<SocketAddr>, bytes: &[u8]) {
+    fn put(&mut self, from: SocketAddr, bytes: &[u8]) {
         if net::send(&self.feed, bytes, SendFlags::DONTWAIT | SendFlags::NOSIGNAL).is_ok() {
             self.senders.push_back(from);
         }
@@ -137,12 +136,9 @@ impl Network {
             return self.disconnect(index).and(Reply::DONE);
         }
         // Linux chooses a port before it looks at the destination.
-        if self.behaviours.has_udp_states {
-            self.choose_port(descriptor, index)?;
-        }
+        self.choose_port(descriptor, index)?;
         let asked = address::read(call, call.args[1], call.int(2))?;
-        let Addressing { from, to, .. } =
-            self.resolve_addresses(machine, descriptor, index, asked)?;
+        let Addressing { from, to, .. } = self.resolve_addresses(machine, index, asked)?;
         let bound = self.sockets[index].local.replace(from);
         let mailbox = self.mailbox(index)?;
         mailbox.unconnected = mailbox.unconnected.or(bound);
@@ -155,9 +151,6 @@ impl Network {
     /// connects one socket to both families in turn, and aborts if the source keeps its family.
     fn disconnect(&mut self, index: usize) -> Result<()> {
         self.mailbox(index)?.connected_to = None;
-        if !self.behaviours.has_udp_states {
-            return Ok(());
-        }
         if let Some(bound) = self.mailbox(index)?.unconnected.take() {
             self.sockets[index].local = Some(bound);
         }
@@ -188,11 +181,7 @@ impl Network {
         socket_index: usize,
     ) -> Answer {
         // Choose a source port first, because Linux does so even if the destination is invalid.
-        // Older versions chose it later, and a replay of one of their runs has to match them.
-        let binds_port_first = self.behaviours.has_udp_states;
-        if binds_port_first {
-            self.choose_port(descriptor, socket_index)?;
-        }
+        self.choose_port(descriptor, socket_index)?;
         if is_empty_sendmmsg(call) {
             return Reply::DONE;
         }
@@ -204,7 +193,7 @@ impl Network {
         if length > PAYLOAD_BYTES_MAX {
             return Err(Errno::MSGSIZE);
         }
-        let addresses = self.resolve_addresses(machine, descriptor, socket_index, destination)?;
+        let addresses = self.resolve_addresses(machine, socket_index, destination)?;
 
         // If an earlier datagram was refused, report that instead of sending, as Linux does.
         if let Some(error) = self.take_error(socket_index, descriptor) {
@@ -248,7 +237,7 @@ impl Network {
         }
 
         // The mailbox has an entry for each unread datagram.
-        let Some(entry) = self.mailbox(index)?.senders.front().copied() else {
+        let Some(sender) = self.mailbox(index)?.senders.front().copied() else {
             return self.wait_for_datagram(machine, call, descriptor, index);
         };
 
@@ -256,9 +245,6 @@ impl Network {
         // address, to overwrite it after the read.
         let address_buffer = sender_address_buffer(call)?;
         let length = self.receive_payload(machine, call, index)?;
-
-        // An entry without a sender stands for a pending refusal.
-        let sender = entry.ok_or(Errno::CONNREFUSED)?;
         address::write(call, address_buffer, sender, self.sockets[index].is_v6)?;
         reply_with_length(call, length)
     }
@@ -296,12 +282,10 @@ impl Network {
         received
     }
 
-    /// Finds the source and destination of a datagram to `asked`. Binds the socket if it has no
-    /// port.
+    /// Finds the source and destination of a datagram to `asked`.
     fn resolve_addresses(
         &mut self,
         machine: &mut Machine,
-        descriptor: &Descriptor,
         index: usize,
         asked: SocketAddr,
     ) -> Result<Addressing> {
@@ -314,7 +298,6 @@ impl Network {
         }
         let host = self.sockets[index].host;
         let to = self.destination(index, asked)?;
-        self.choose_port(descriptor, index)?;
         let from = address::source(host, self.sockets[index].local, to, || 0);
         Ok(Addressing {
             from,
@@ -421,7 +404,7 @@ impl Network {
             });
 
         if let Some(index) = receiver {
-            self.mailbox(index)?.put(Some(packet.from), &packet.bytes);
+            self.mailbox(index)?.put(packet.from, &packet.bytes);
         } else if self.connected_to(packet.sender) == Some(packet.to) {
             // Only a connected socket hears that the port is closed; see udp(7).
             self.refuse(packet.sender)?;
@@ -436,10 +419,6 @@ impl Network {
 
     /// Gives a socket the error `ECONNREFUSED`, which its next call returns.
     fn refuse(&mut self, index: usize) -> Result<()> {
-        if !self.behaviours.has_udp_states {
-            self.mailbox(index)?.put(None, &[]);
-            return Ok(());
-        }
         self.sockets[index].error = Some(Errno::CONNREFUSED);
         if let Some(file) = self.sockets[index].file.upgrade() {
             // This fails only for a socket that is shut down, which no program waits for.

@@ -7,7 +7,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use libc::{SO_REUSEADDR, SO_REUSEPORT, SOL_SOCKET};
 use rustix::io::{Errno, Result};
 use rustix::net;
-use testimony_engine::plan::virtual_lab::{Behaviours, Difference};
+use testimony_engine::plan::virtual_lab::Difference;
 
 use super::hosts::{Port, RANGE};
 use super::socket::{Socket, is_closed, name};
@@ -37,7 +37,7 @@ impl Network {
         let may_reuse = is_on(SO_REUSEADDR) || is_on(SO_REUSEPORT);
         let options_before = socket.options.clone();
         // `__inet6_bind` restricts a socket to IPv6 if it gets a particular address of that family.
-        if self.behaviours.has_address_rules && local.is_ipv6() && !local.ip().is_unspecified() {
+        if local.is_ipv6() && !local.ip().is_unspecified() {
             let options = &mut self.sockets[index].options;
             options.switch_on(libc::IPPROTO_IPV6, libc::IPV6_V6ONLY);
         }
@@ -103,9 +103,7 @@ impl Network {
         self.forget_closed(port)?;
         let mut others = self.bound.get(&port).into_iter().flatten();
         let socket = &self.sockets[index];
-        Ok(others.any(|other| {
-            *other != index && conflicts(socket, &self.sockets[*other], self.behaviours)
-        }))
+        Ok(others.any(|other| *other != index && conflicts(socket, &self.sockets[*other])))
     }
 
     pub(super) fn forget_closed(&mut self, port: Port) -> Result<()> {
@@ -169,11 +167,11 @@ impl Network {
 }
 
 /// Whether `socket` cannot have its address beside `other`, which has the same port.
-fn conflicts(socket: &Socket, other: &Socket, behaviours: Behaviours) -> bool {
+fn conflicts(socket: &Socket, other: &Socket) -> bool {
     let covers = |first: &Socket, second: &Socket| {
         // A socket of both families stays in the way of the IPv4 wildcard, even after `connect` has
         // given it an IPv6 address.
-        let has_both = behaviours.has_address_rules && second.is_v6 && !second.is_only_v6();
+        let has_both = second.is_v6 && !second.is_only_v6();
         let is_wildcard = first.local.map(|local| local.ip()) == Some(Ipv4Addr::UNSPECIFIED.into());
         second.local.is_some_and(|local| first.covers(local.ip())) || has_both && is_wildcard
     };

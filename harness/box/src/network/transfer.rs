@@ -70,9 +70,7 @@ impl Network {
 
     /// Answers a read with no bytes, and with no address of a sender.
     fn end_of_stream(&self, call: &Call) -> Answer {
-        if self.behaviours.clears_sender
-            && let Some(length) = sender_length(call)?
-        {
+        if let Some(length) = sender_length(call)? {
             call.thread.write(length, &[0; 4])?;
         }
         Reply::DONE

@@ -82,7 +82,7 @@ fn memory_about_to_be_updated(thread: Tracee, registers: &Registers) -> Option<(
 /// between two instructions, and a program that pins its threads may rely on that.
 pub(super) fn may_split(machine: &mut Machine, thread: Tracee) -> Result<bool> {
     let host = machine.thread(thread)?.host;
-    Ok(machine.behaviours.splits_updates && !machine.pinning_hosts.contains(&host))
+    Ok(!machine.pinning_hosts.contains(&host))
 }
 
 impl PendingStore {

@@ -147,7 +147,7 @@ fn prepare_command(order: &Order, untraced_calls: &[i64]) -> io::Result<Command>
 
     let command = build_command(order)?;
     reset_inherited_state()?;
-    install_filter(&filter(untraced_calls, order.behaviours().is_lean))?;
+    install_filter(&filter(untraced_calls, order.lean))?;
     Ok(command)
 }
 

@@ -46,7 +46,7 @@ pub(super) fn build(config: &Order) -> io::Result<()> {
 
     // Give every run the same surroundings, so that it can be repeated on any machine.
     populate_dev()?;
-    create_temporary_folders(config)?;
+    create_temporary_folders()?;
     replace_machine_specific_files()?;
 
     // Mount the inputs in such a way that a run cannot change the originals.
@@ -75,13 +75,11 @@ fn explain_mount_failure(error: io::Error) -> io::Error {
 }
 
 /// Creates `/tmp`, the home folder and the other folders that each run gets afresh.
-fn create_temporary_folders(order: &Order) -> io::Result<()> {
+fn create_temporary_folders() -> io::Result<()> {
     for path in ["/dev/shm", "/run", "/tmp", paths::HOME, SUPERVISOR_FOLDER] {
         fs::create_dir_all(path)?;
     }
-    if order.behaviours().hides_jvm_counters {
-        fs::write(JVM_COUNTERS, "")?;
-    }
+    fs::write(JVM_COUNTERS, "")?;
     if Path::new("/var/tmp").is_dir() {
         mount_tmpfs(Path::new("/var/tmp"))?;
     }

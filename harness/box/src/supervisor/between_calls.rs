@@ -211,9 +211,7 @@ impl Supervisor {
     fn examine(&mut self, thread: Tracee, process: Tracee) -> Result<Course> {
         match spinning::examine(&mut self.machine, thread)? {
             Activity::Spins(state) => {
-                if self.machine.behaviours.finds_loops {
-                    self.machine.process(process)?.spin = Some(state);
-                }
+                self.machine.process(process)?.spin = Some(state);
                 self.defer_spinning(thread)
             }
             Activity::Computes => Ok(Course::GoesOn),

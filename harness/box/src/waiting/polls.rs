@@ -470,8 +470,7 @@ fn wait(watched: Watched, until: u64, mask: u64) -> Answer {
 fn deadline_from_millis_arg(machine: &Machine, call: &mut Call, index: usize) -> Result<u64> {
     // Go rounds a timeout down to milliseconds, wakes too early, and waits again. With `is_lean`,
     // an extra millisecond saves that second wait.
-    let is_late =
-        |span| machine.behaviours.is_lean && call.number == libc::SYS_epoll_pwait && span > 1;
+    let is_late = |span| machine.is_lean && call.number == libc::SYS_epoll_pwait && span > 1;
     let slack = u64::from(is_late(call.int(index)));
     let after = |span: u64| machine.clock.now() + (span + slack) * MILLISECOND;
     call.deadline(|call| Ok(u64::try_from(call.int(index)).map_or(NEVER, after)))

@@ -33,8 +33,7 @@ pub(crate) fn sleep(machine: &mut Machine, call: &mut Call) -> Answer {
         let span = read_duration(call.thread, span, NANOSECOND)?;
         let asked = if is_absolute {
             wall_clock.to_virtual_time(call.int(0), span, now)
-        } else if machine.behaviours.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP
-        {
+        } else if machine.is_lean && call.number == libc::SYS_nanosleep && span == GO_NAP {
             now + LEAN_GO_NAP
         } else {
             now.saturating_add(span)

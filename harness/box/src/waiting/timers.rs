@@ -226,8 +226,8 @@ fn set(
 ) -> Answer {
     let unit = time_unit(timer_id);
     let now = machine.clock.now();
-    // Linux's `setitimer` has two quirks. A replay of an older version's run goes without them.
-    let has_itimer_quirks = timer_id == TimerId::Alarm && machine.behaviours.follows_itimer;
+    // Linux's `setitimer` has two quirks.
+    let has_itimer_quirks = timer_id == TimerId::Alarm;
     let process = machine.process(call.process)?;
     let timer_cell = process.timers.get(&timer_id).ok_or(Errno::INVAL)?;
     let old_timer = timer_cell.get();

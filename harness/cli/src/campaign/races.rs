@@ -107,9 +107,7 @@ fn to_index(number: u64) -> usize {
 
 /// Whether a hunt may give this plan breakpoints: its lab has them, and its scenario lists none.
 pub(crate) fn may_deal(plan: &Plan) -> bool {
-    plan.lab_kind().row().has_interleavings
-        && plan.behaviours().holds_threads
-        && plan.virtual_lab.breakpoints.is_none()
+    plan.lab_kind().row().has_interleavings && plan.virtual_lab.breakpoints.is_none()
 }
 
 pub(crate) fn with_breakpoints(plan: &Plan, breakpoints: Vec<CodeAddress>) -> Plan {

@@ -86,13 +86,24 @@ impl VirtualRun {
             Some(fingerprint) if stored.is_some_and(is_same_plan) => Some(fingerprint),
             _ => None,
         };
+
+        let mut idle_keys = Vec::new();
+        let settled = settled.with_virtual_lab(|virtual_lab| {
+            idle_keys = virtual_lab.drop_idle_keys();
+            virtual_lab.assertions = true;
+            virtual_lab.ran = None;
+            virtual_lab.sample = None;
+            virtual_lab.sample_time = None;
+        });
+        if !idle_keys.is_empty() {
+            console::tell(&format!(
+                "the virtual lab has one behaviour, so it ignores {}",
+                idle_keys.join(", ")
+            ));
+        }
         Ok(VirtualRun {
             recorded,
-            plan: settled.with_virtual_lab(|virtual_lab| {
-                virtual_lab.ran = None;
-                virtual_lab.sample = None;
-                virtual_lab.sample_time = None;
-            }),
+            plan: settled,
             sample: plan.virtual_lab.sample,
             sample_time: plan.virtual_lab.sample_time,
             surroundings,
@@ -309,7 +320,7 @@ impl VirtualRun {
     /// loops.
     fn first_order(&self, folder: &RunFolder) -> Result<Order, Failure> {
         let mut order = self.order(folder)?;
-        order.finds_loops = self.plan.behaviours().finds_loops;
+        order.finds_loops = true;
         order.sample_time = self.sample_time;
         order.sampling = self.sample.map(|steps| Sampling {
             steps,
@@ -340,8 +351,7 @@ impl VirtualRun {
         let virtual_lab = &self.plan.virtual_lab;
         settings.seed = self.plan.seed;
         settings.interleaving = virtual_lab.interleaving;
-        settings.lean = self.plan.behaviours().is_lean;
-        settings.revision = self.plan.behaviours().revision;
+        settings.lean = virtual_lab.lean == Some(true);
         settings.breakpoints = virtual_lab.breakpoints().to_vec();
         settings.hit = virtual_lab.hit;
         settings.loops.clone_from(&virtual_lab.loops);

@@ -109,7 +109,7 @@ fn the_nemesis_and_triggers_take_the_name_of_a_declared_fault() {
 
 #[cfg(slow_tests)]
 #[test]
-fn a_line_that_a_virtual_node_never_flushes_is_found_unless_the_plan_is_older() {
+fn a_line_that_a_virtual_node_never_flushes_is_found_whatever_its_plan_says() {
     let Some(folder) = workplace() else { return };
     let at = folder.path();
     let lines = [CLIENTS, "findings.log = ['bad sum']"];
@@ -123,10 +123,14 @@ fn a_line_that_a_virtual_node_never_flushes_is_found_unless_the_plan_is_older() 
     .exits_with(1)
     .says(&["| bad sum"]);
     let plan = text_of(at, "runs/latest/plan.toml");
-    file(at, "older.toml", plan.replace("unbuffered = true\n", ""));
+    file(
+        at,
+        "older.toml",
+        plan.replace("lean = ", "unbuffered = false\nlean = "),
+    );
     typed(at, "run older.toml")
-        .exits_with(4)
-        .says(&["n1 has logged nothing"]);
+        .exits_with(1)
+        .says(&["| bad sum"]);
 }
 
 #[test]

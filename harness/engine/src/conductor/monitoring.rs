@@ -30,10 +30,8 @@ pub(super) fn prepare(spec: &Plan) -> (Plan, Monitor) {
         progress: keys.require_progress,
     };
     plan.recovery = plan.recovery.max(required.recovery.unwrap_or_default());
-    let mut monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required)
+    let monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required)
         .with_faults(spec.declared_faults());
-    monitor.records_everything = spec.behaviours().records_everything;
-    monitor.examines_stalls = spec.behaviours().examines_stalls;
     (plan, monitor)
 }
 
@@ -53,8 +51,7 @@ impl Conductor {
                 nodes
             }
             Phase::Healing if self.healed_at.is_some() => self.unserved_nodes(),
-            Phase::FinalReads if self.behaviours.awaits_final_reads => self.remaining(),
-            Phase::Done => self.remaining(),
+            Phase::FinalReads | Phase::Done => self.remaining(),
             _ => self.monitor.majority(self.now),
         }
     }
@@ -132,7 +129,6 @@ impl Conductor {
         const DRAWN_ONE_IN: u64 = 20;
 
         self.real_time.is_some()
-            && self.behaviours.fills_backlog_cheaply
             && self.injections.backlog().is_some()
             && !self.summary.invoked().is_multiple_of(DRAWN_ONE_IN)
     }
@@ -214,7 +210,7 @@ impl Conductor {
             unanswering: unanswering.cloned().collect(),
             recovery: self.plan.recovery,
             is_interrupted: self.summary.interrupted,
-            may_be_overload: self.load.lowered().is_some() || self.lower_rate.rate().is_some(),
+            may_be_overload: self.load.lowered().is_some(),
         };
         self.monitor.not_recovered(self.now, &silence)
     }

@@ -37,9 +37,7 @@ impl Conductor {
     /// Whether reads alone can show that each node serves. A real node that has never answered a
     /// read may refuse all of them on purpose, so its clients go on updating.
     fn can_reads_show_service(&self) -> bool {
-        match (&self.real_time, &self.past_reads) {
-            (Some(_), Some(past)) => self.nodes.iter().all(|node| past.has_answered(node)),
-            _ => true,
-        }
+        let past = &self.past_reads;
+        self.real_time.is_none() || self.nodes.iter().all(|node| past.has_answered(node))
     }
 }

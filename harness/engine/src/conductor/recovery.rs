@@ -2,7 +2,6 @@
 
 mod backlog;
 pub(super) mod load;
-pub(super) mod lower_rate;
 pub(super) mod majorities;
 
 use std::ops::ControlFlow;
@@ -63,16 +62,11 @@ impl Conductor {
             return;
         }
 
-        let is_past_deadline = self.is_late();
-        if self.real_time.is_some() {
-            self.lower_rate.note_waiting(is_past_deadline);
-        }
-
         // The cluster has recovered once every node has served a client again.
         let silent_nodes = self.unserved_nodes();
         if silent_nodes.is_empty() {
             self.record_recovery_after(self.now.since(healed_at));
-        } else if is_past_deadline {
+        } else if self.is_late() {
             self.extend_recovery_or_give_up(silent_nodes);
         }
     }

@@ -293,7 +293,7 @@ fn is_by_sigkill(exit: Exit) -> bool {
 }
 
 /// One finding for all nodes that ended alike, in the order of the first of them.
-pub(super) fn findings(ended: &[Ended], names_signs: bool) -> Vec<Finding> {
+pub(super) fn findings(ended: &[Ended]) -> Vec<Finding> {
     let mut groups: Vec<(String, Vec<&Ended>)> = Vec::new();
     for node_exit in ended {
         let cause = node_exit.cause();
@@ -307,26 +307,24 @@ pub(super) fn findings(ended: &[Ended], names_signs: bool) -> Vec<Finding> {
     }
     groups
         .iter()
-        .map(|(cause, alike)| crash_of(cause, alike, names_signs))
+        .map(|(cause, alike)| crash_of(cause, alike))
         .collect()
 }
 
 /// The finding for exits that have the same cause and the same excuse.
-fn crash_of(cause: &str, alike: &[&Ended], names_sign: bool) -> Finding {
+fn crash_of(cause: &str, alike: &[&Ended]) -> Finding {
     let nodes = BTreeSet::from_iter(alike.iter().map(|ended| ended.node.clone()));
     let nodes = Vec::from_iter(nodes);
     let text = sentence(&nodes, alike);
     let first = alike[0];
     let mut finding = Finding::new(FindingKind::Crash, first.time, nodes, text);
     finding.lines.clone_from(&first.lines);
-    if names_sign {
-        finding = match first.sign() {
-            Sign::Killed => finding.showing(Symptom::Killed),
-            Sign::Abort => finding.showing(Symptom::Abort),
-            Sign::Segfault => finding.showing(Symptom::Segfault),
-            _ => finding,
-        };
-    }
+    finding = match first.sign() {
+        Sign::Killed => finding.showing(Symptom::Killed),
+        Sign::Abort => finding.showing(Symptom::Abort),
+        Sign::Segfault => finding.showing(Symptom::Segfault),
+        _ => finding,
+    };
     finding.because(cause).with_any(first.excuse)
 }
 
@@ -347,7 +345,7 @@ pub fn in_sentences<'a>(ended: impl Iterator<Item = (&'a NodeName, Exit, &'a str
             occasion: None,
         }
     };
-    let findings = findings(&Vec::from_iter(ended.map(to_ended)), false);
+    let findings = findings(&Vec::from_iter(ended.map(to_ended)));
     findings.into_iter().map(|finding| finding.text).collect()
 }
 

@@ -49,9 +49,6 @@ pub struct Monitor {
     required: Required,
     /// Whether the nodes are real programs, and not simulated.
     is_real: bool,
-    /// Two behaviours that only a stored plan of the virtual lab may lack.
-    pub(crate) records_everything: bool,
-    pub(crate) examines_stalls: bool,
     ticked_at: Nanos,
     faults: Faults,
     excuses: ExcusesInForce,
@@ -130,7 +127,7 @@ impl Monitor {
     /// All findings so far. Violations come first, and the earliest of them leads.
     pub fn findings(&self) -> Vec<Finding> {
         let mut all = self.found.clone();
-        all.extend(exits::findings(&self.ended, self.records_everything));
+        all.extend(exits::findings(&self.ended));
         all.extend(self.two_leaders());
         all.extend(self.interrupted_lapse());
 
@@ -138,14 +135,6 @@ impl Monitor {
             if !self.found.iter().any(|found| found.lines == panic.lines) {
                 all.push(panic.clone());
             }
-        }
-
-        // An older plan of the virtual lab has to replay with the findings that it had then.
-        if !self.records_everything {
-            all.retain(|finding| {
-                finding.kind == FindingKind::Crash
-                    || finding.excuse.map(Excuse::blame) != Some(Blame::Declared)
-            });
         }
 
         all.sort_by_key(|finding| (finding.severity, finding.time));
@@ -171,8 +160,7 @@ impl Monitor {
         // A stall whose excuse blames nothing else becomes a violation if it recurs.
         let may_accuse =
             finding.is_violation() || finding.excuse.map(Excuse::blame) == Some(Blame::Unknown);
-        if finding.kind == FindingKind::Stall && may_accuse && self.is_real && self.examines_stalls
-        {
+        if finding.kind == FindingKind::Stall && may_accuse && self.is_real {
             finding = self.controlled(finding);
         }
 
@@ -394,8 +382,6 @@ impl Monitor {
     pub(crate) fn new(nodes: Vec<NodeName>, rules: FindingRules, required: Required) -> Self {
         Monitor {
             nodes,
-            records_everything: true,
-            examines_stalls: true,
             excuses: ExcusesInForce::new(rules.excuses.clone()),
             rules,
             required,

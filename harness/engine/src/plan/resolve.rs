@@ -54,9 +54,8 @@ impl Plan {
     fn fit_virtual_lab(&mut self, is_new: bool) {
         let lab = self.lab_kind();
         if lab.row().has_interleavings {
-            let has_exits = self.declared_faults().iter().any(|(_, fault)| fault.exits);
             if is_new {
-                self.virtual_lab.switch_on_for_new_plan(has_exits);
+                self.virtual_lab.lean.get_or_insert(true);
             }
             return;
         }

@@ -1,6 +1,5 @@
 //! A plan's `[virtual]`: what a run in the virtual lab depends on besides its seed.
 
-mod behaviours;
 mod difference;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +11,6 @@ use serde::{Deserialize, Serialize};
 use super::seed;
 use crate::units::span;
 
-pub use behaviours::{Behaviours, Revision};
 pub use difference::Difference;
 
 /// The environment variables by which programs find their libraries and runtimes. A plan records
@@ -48,30 +46,25 @@ pub struct Virtual {
     /// The working directory of commands, relative to the project's root. The first run records it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub folder: Option<String>,
-    /// Whether programs get a file for their assertions. A plan that was stored without this
-    /// would make another run with it.
+    /// Whether the run has read its programs' assertions. Every run records `true`, and a stored
+    /// run without it owes no proof of them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub assertions: bool,
-    /// Whether the lab records the exits that declared faults cause. A plan that was stored
-    /// without this would make another run with it.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub exits: bool,
-    /// Whether programs whose output is searched are told to write line by line. A plan that was
-    /// stored without this would make another run with it.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub unbuffered: bool,
-    /// Whether the virtual lab skips work that tests nothing. New plans set it by default; a stored
-    /// plan without it still replays exactly.
+    /// Has no effect; see [`Virtual::drop_idle_keys`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    exits: Option<bool>,
+    /// Has no effect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unbuffered: Option<bool>,
+    /// Whether the virtual lab skips work that tests nothing. New plans set it by default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lean: Option<bool>,
-    /// Whether the lab writes `ending.json`, lowers its load on an overloaded cluster, and asks a
-    /// node again whose final read has failed. A plan that was stored without this would make
-    /// another run with it, since the fingerprint covers the lab's own calls.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub ending: bool,
-    /// How the lab answers system calls. A new plan gets the latest revision.
+    /// Has no effect.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub revision: Option<Revision>,
+    ending: Option<bool>,
+    /// Has no effect.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    revision: Option<u32>,
     /// The instructions before which threads of the nodes may be held, to show races. A hunt
     /// draws them, unless the scenario has this key.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -103,6 +96,19 @@ impl Virtual {
     /// The breakpoints of the plan, if it has any.
     pub fn breakpoints(&self) -> &[CodeAddress] {
         self.breakpoints.as_deref().unwrap_or_default()
+    }
+
+    /// Removes the keys with which a stored plan chose among behaviours of the lab, and returns
+    /// their names. Until the plan runs it keeps them, so that a regression prints as it was
+    /// written, and thereby shows that the user has not edited it.
+    pub fn drop_idle_keys(&mut self) -> Vec<&'static str> {
+        let keys = [
+            self.exits.take().map(|_| "virtual.exits"),
+            self.unbuffered.take().map(|_| "virtual.unbuffered"),
+            self.ending.take().map(|_| "virtual.ending"),
+            self.revision.take().map(|_| "virtual.revision"),
+        ];
+        keys.into_iter().flatten().collect()
     }
 }
 

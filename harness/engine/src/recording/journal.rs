@@ -69,9 +69,7 @@ impl<W: Write + Send> Journal<W> {
     /// starts with the exit at the latest, and is healed only once its node answers again.
     #[must_use]
     pub fn following_exits(mut self, plan: &Plan) -> Self {
-        if plan.behaviours().records_exits {
-            self.declared = plan.declared_faults();
-        }
+        self.declared = plan.declared_faults();
         self
     }
 

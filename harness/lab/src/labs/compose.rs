@@ -31,7 +31,6 @@ use tokio::time::timeout;
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
-use crate::lab::sightings::Sighting;
 use crate::lab::{Lab, RunChannels};
 use crate::os::process::{Launcher, Spawner};
 use crate::recording::folder::Folder;
@@ -291,10 +290,6 @@ impl Lab for ComposeLab {
 
     fn are_services_ready(&self) -> BoxFuture<'_, bool> {
         Box::pin(async { self.containers.trouble_of_a_service().is_none() })
-    }
-
-    fn take_sightings(&self) -> Vec<Sighting> {
-        self.containers.sightings.take()
     }
 
     fn processes(&self, node: &NodeName) -> Option<Vec<u32>> {

@@ -19,7 +19,6 @@ use testimony_engine::{
 use crate::lab::error::LabError;
 use crate::lab::events::EventSink;
 use crate::lab::injection::Prepared;
-use crate::lab::sightings::Sighting;
 use crate::lab::{Lab, RunChannels};
 use crate::link::LinkFault;
 use crate::namespaces::disks::VolatileDisk;
@@ -62,7 +61,8 @@ async fn build_lab(
 ) -> Result<BuiltLab, LabError> {
     let RunChannels {
         clock,
-        deaths: unexpected_exits,
+        deaths,
+        sightings,
         fatal_errors,
     } = channels;
 
@@ -83,7 +83,7 @@ async fn build_lab(
 
     // Create the nodes and their network, and let the host run commands inside that network.
     let cluster =
-        LocalCluster::build(plan, target, launcher, folder, unexpected_exits, clock).await?;
+        LocalCluster::build(plan, target, launcher, folder, deaths, sightings, clock).await?;
     if let Some(host) = &command_host {
         share_network_namespaces(&cluster, host);
     }
@@ -282,10 +282,6 @@ impl Lab for LocalLab {
                 _ => true,
             }
         })
-    }
-
-    fn take_sightings(&self) -> Vec<Sighting> {
-        self.local.nodes.sightings.take()
     }
 
     fn restart<'a>(&'a self, node: &'a NodeName) -> BoxFuture<'a, Result<(), String>> {

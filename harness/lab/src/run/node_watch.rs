@@ -13,6 +13,7 @@ use testimony_engine::finding::{Convergence, Finding, FindingKind, Monitor, Shor
 use testimony_engine::proof::{Proof, Unchecked};
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{Conductor, Nanos, NodeName, NodeSource, Phase, Plan};
+use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::task::JoinSet;
 
 use super::logs::LogFollower;
@@ -23,7 +24,7 @@ use super::replicas::{ReplicaReader, StatePart};
 use crate::lab::Lab;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
-use crate::lab::sightings::Sighting;
+use crate::lab::sighting::Sighting;
 use crate::os::process::secrets_of;
 use crate::recording::folder::Folder;
 use machine::MachineWatch;
@@ -55,7 +56,7 @@ pub(super) struct NodeWatch {
     scheduling: SchedulingWatch,
     /// `None` if the system has no services.
     services: Option<ServiceWatch>,
-    records_handled_symptoms: bool,
+    sightings: UnboundedReceiver<Sighting>,
     /// The process of the workload program or the check, while the run waits for its end.
     pub(super) awaited_program_pid: Option<u32>,
     /// The nodes whose replicas are compared, each with the convergence that it promises.
@@ -71,10 +72,14 @@ pub(super) struct NodeWatch {
 impl NodeWatch {
     /// Creates the watcher that looks for trouble in the cluster's nodes during a test run: in
     /// their logs, their replicated data and their processes. `plan` selects the checks.
-    pub(super) fn new(lab: &Arc<dyn Lab>, folder: &Folder, plan: &Plan) -> Self {
+    pub(super) fn new(
+        lab: &Arc<dyn Lab>,
+        folder: &Folder,
+        plan: &Plan,
+        sightings: UnboundedReceiver<Sighting>,
+    ) -> Self {
         let nodes = &plan.node_names();
         let is_virtual = runs_in_virtual_time(plan);
-        let behaviours = plan.behaviours();
         let has_services = !plan.service_names().is_empty();
 
         NodeWatch {
@@ -87,8 +92,7 @@ impl NodeWatch {
             secrets: secrets_of(plan).unwrap_or_default(),
             nodes_that_must_agree: nodes_that_must_agree(plan, nodes),
             nodes_with_log_patterns: nodes_with_log_patterns(plan, nodes),
-            may_buffer: plan.lab_kind().row().nodes == NodeSource::Containers
-                || !plan.may_unbuffer(),
+            may_buffer: plan.lab_kind().row().nodes == NodeSource::Containers,
             promised_convergence: promised_convergence(lab.as_ref(), nodes),
             assertions: AssertionWatch::new(plan, folder),
             // A virtual run must not depend on the real machine's free memory and disk space.
@@ -97,9 +101,7 @@ impl NodeWatch {
             sees_processes: nodes.iter().all(|node| lab.processes(node).is_some()),
             scheduling: SchedulingWatch::default(),
             services: has_services.then(ServiceWatch::default),
-
-            // What to record, and where.
-            records_handled_symptoms: behaviours.records_everything,
+            sightings,
             findings_path: folder.file(Finding::FILE),
 
             // Nothing has happened yet.
@@ -263,10 +265,7 @@ impl NodeWatch {
         for call in self.lab.refused_calls() {
             conductor.monitor().refused_call(now, call);
         }
-        if !self.records_handled_symptoms {
-            return;
-        }
-        for sighting in self.lab.take_sightings() {
+        while let Ok(sighting) = self.sightings.try_recv() {
             self.sighted(now, conductor, sighting);
         }
     }

@@ -16,7 +16,6 @@ use futures_util::stream::FuturesUnordered;
 use testimony_box::inside;
 use testimony_engine::finding::printable;
 use testimony_engine::journal::Journal;
-use testimony_engine::plan::virtual_lab::Behaviours;
 use testimony_engine::power::refusal_in_words;
 use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
@@ -87,7 +86,6 @@ pub(super) struct RunLoop {
     death_receiver: mpsc::UnboundedReceiver<Death>,
     fatal_errors: mpsc::UnboundedReceiver<LabError>,
     deaths: Vec<Death>,
-    behaviours: Behaviours,
     hold_switch: HoldSwitch,
     tally: Tally,
     next_wake_up: Option<Nanos>,
@@ -128,7 +126,8 @@ impl RunLoop {
         build_lab: BuildLab,
         mut options: LabOptions,
     ) -> Result<Self, LabError> {
-        raise_open_file_limit();
+        // If the limit stays too low, `check_resources` notices that.
+        let _ = open_files::raise_limit();
         let clock = Clock::start();
         let node_names = plan.node_names();
         let data_folder_owners = names_with_data_folders(plan);
@@ -138,9 +137,11 @@ impl RunLoop {
         // guard tears it down if a later step fails.
         let (death_sender, death_receiver) = mpsc::unbounded_channel();
         let (error_sender, fatal_errors) = mpsc::unbounded_channel();
+        let (sighting_sender, sightings) = mpsc::unbounded_channel();
         let channels = RunChannels {
             clock,
             deaths: death_sender,
+            sightings: sighting_sender,
             fatal_errors: error_sender,
         };
         let BuiltLab { lab, shell } =
@@ -187,7 +188,7 @@ impl RunLoop {
             journal,
             journal_path,
             observer: Observer::create(&folder, &node_names, &lab)?,
-            node_watch: NodeWatch::new(&lab, &folder, plan),
+            node_watch: NodeWatch::new(&lab, &folder, plan, sightings),
             processes: Processes::new(Arc::clone(&lab), plan, recorder, signal_sender, event_sink)?,
             value_trial: ValueTrial::of(plan),
             node_names,
@@ -199,8 +200,7 @@ impl RunLoop {
             death_receiver,
             fatal_errors,
             deaths: Vec::new(),
-            behaviours: plan.behaviours(),
-            hold_switch: HoldSwitch::of(plan),
+            hold_switch: HoldSwitch::default(),
             tally: Tally::default(),
             next_wake_up: None,
         })
@@ -534,10 +534,9 @@ impl RunLoop {
 
     /// Records a finished injection or heal, and reports it to the conductor.
     fn finish_fault_work(&mut self, work: FaultReport) -> Result<Vec<Command>, LabError> {
-        if self.behaviours.records_everything {
-            self.node_watch
-                .collect_sightings(self.clock.now(), &mut self.conductor);
-        }
+        // An exit that a fault has provoked has to reach the monitor while that fault lasts.
+        self.node_watch
+            .collect_sightings(self.clock.now(), &mut self.conductor);
 
         let signal = match work {
             FaultReport::Injected(injection, seen) => {
@@ -568,14 +567,6 @@ impl RunLoop {
             }
         };
         Ok(self.signal(signal))
-    }
-}
-
-/// Tries to raise the limit on open files. If it stays too low, `check_resources` notices that.
-fn raise_open_file_limit() {
-    // The box sets the limit itself, and a further system call would change its stored runs.
-    if !inside::is_inside() {
-        let _ = open_files::raise_limit();
     }
 }
 

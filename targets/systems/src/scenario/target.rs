@@ -146,7 +146,6 @@ impl OwnTarget {
         process: ProcessId,
         options: &ClientOptions,
     ) -> OwnClient {
-        let plan = self.plan.as_ref();
         let addresses = self.layout(cluster).addresses().into_iter();
         let node_urls = addresses.map(|address| (address.node, address.url));
         OwnClient {
@@ -159,7 +158,6 @@ impl OwnTarget {
             process,
             workload: self.workload_for(options),
             options: options.clone(),
-            names_asked_node: plan.is_none_or(|plan| plan.behaviours().names_asked_node),
         }
     }
 

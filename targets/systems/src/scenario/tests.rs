@@ -234,7 +234,6 @@ fn client(urls: &[&str], timeout: Duration) -> OwnClient {
     system.http = api();
     let names = (1..).map(NodeName::numbered);
     OwnClient {
-        names_asked_node: true,
         has_misread: false,
         system: Arc::new(system),
         variables: Arc::default(),

@@ -25,9 +25,6 @@ impl Network {
         call: &Call,
         name: &Path,
     ) -> Option<String> {
-        if !self.behaviours.lists_listeners {
-            return None;
-        }
         let is_v6 = match name.to_str()? {
             "tcp" => false,
             "tcp6" => true,

@@ -46,12 +46,7 @@ impl Network {
             self.links.count_hold((from, to));
             self.links.count_hold((to, from));
             self.connect_client_to_relay(descriptor, client, client_side, endpoints, route)?;
-            // Older versions let this `connect` succeed, and replays of their runs still do.
-            let emulates_handshake = self.behaviours.has_tcp_states;
-            if emulates_handshake {
-                self.stall_handshake_until_heal(descriptor, client)?;
-            }
-            return Ok(());
+            return self.stall_handshake_until_heal(descriptor, client);
         }
 
         // Try the server first, so that a refusal leaves the client unconnected.

@@ -33,7 +33,6 @@ pub(super) fn try_model(supervisor: Command, command: &str, run: &Order) -> io::
     order.project.clone_from(&run.project);
     order.shown.clone_from(&run.shown);
     order.lean = run.lean;
-    order.revision = run.revision;
     testimony_box::run(
         supervisor,
         &order,

@@ -93,7 +93,7 @@ impl Surroundings {
 
         // A replay keeps the first run's environment, unless its programs are no longer there.
         if is_first_run {
-            record_first_run_settings(&mut settings, plan, &project);
+            record_environment(&mut settings, plan, &project);
         } else if earlier_fingerprint.is_some_and(lacks_programs) {
             use_current_search_paths(&mut settings, &project);
         }
@@ -327,13 +327,9 @@ fn locate_project(settings: &mut Virtual, plan_text: &str) -> Result<Project, Fa
     Ok(project)
 }
 
-/// Records the defaults and the inherited variables of a first run. The scenario's variables win.
-fn record_first_run_settings(settings: &mut Virtual, plan: &Plan, project: &Project) {
-    let searches_output = plan.searches_node_output() || plan.searches_workload_output();
-    settings.switch_on_for_first_run(searches_output);
-
+/// Records the environment of a first run. The scenario's variables win.
+fn record_environment(settings: &mut Virtual, plan: &Plan, project: &Project) {
     let mut environment = inherited(&recorded_names(plan), project);
-    // Only a first run gets this variable, since a changed environment would change a stored run.
     environment.insert("RUST_BACKTRACE".to_owned(), "1".to_owned());
     environment.append(&mut settings.environment);
     settings.environment = environment;

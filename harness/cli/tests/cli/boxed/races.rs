@@ -152,7 +152,7 @@ fn assert_passes_with_holds(here: &Path, mistake: u8) {
 }
 
 #[test]
-fn one_instruction_loses_an_addition_but_not_on_one_core_or_in_an_older_plan() {
+fn one_instruction_loses_an_addition_but_not_on_one_core() {
     let Some(folder) = counter_in_c("long", ADDITION) else {
         return;
     };
@@ -160,13 +160,6 @@ fn one_instruction_loses_an_addition_but_not_on_one_core_or_in_an_older_plan() {
     assert_loses_an_addition(here);
 
     let scenario = text_of(here, "held.toml");
-    file(
-        here,
-        "held.toml",
-        format!("virtual.revision = 2\n{scenario}"),
-    );
-    assert_passes_with_holds(here, 1);
-
     let pinned = scenario.replace("\"./node\"", "'taskset', '1', './node'");
     file(here, "held.toml", pinned);
     assert_passes_with_holds(here, 1);

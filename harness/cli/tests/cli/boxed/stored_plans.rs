@@ -20,7 +20,12 @@ fn a_plan_of_an_earlier_release_runs_and_is_told_which_release_repeats_it() {
     typed(folder.path(), "run plan.toml")
         .exits_with(0)
         .says(&["1 planned, 1 verified, 1 healed"])
-        .complains(&["only the same release", "use Testimony 0.1.5"]);
+        .complains(&[
+            "only the same release",
+            "use Testimony 0.1.5",
+            "ignores virtual.revision",
+        ]);
+    assert!(!text_of(folder.path(), "runs/latest/plan.toml").contains("revision"));
 }
 
 #[cfg(slow_tests)]

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use testimony_box::{Account, Ending, Order, Project, paths};
-use testimony_engine::plan::virtual_lab::Virtual;
 
 use crate::example::{PYTHON, workplace};
 use crate::program::{Answer, command, file, text_of};
@@ -28,9 +27,6 @@ pub(super) fn run_boxed(
     let folder = tempfile::tempdir().expect("a folder");
     let words = words.iter().map(|word| (*word).to_owned());
     let mut order = Order::new(words.collect(), folder.path().to_owned());
-    let mut switches = Virtual::default();
-    switches.switch_on_for_new_plan(false);
-    order.revision = switches.revision.expect("a new plan has a revision");
     order
         .environment
         .insert("PATH".to_owned(), "/usr/bin:/bin".to_owned());

@@ -72,9 +72,7 @@ impl Conductor {
         if self.shows_service(&open.call) {
             return;
         }
-        let Some(past) = &mut self.past_reads else {
-            return;
-        };
+        let past = &mut self.past_reads;
         if self.phase == Phase::WarmUp {
             past.warm_up.note(open, ending, self.now);
         }
@@ -97,9 +95,7 @@ impl Conductor {
     /// A simulation gets no such reads, since its recording must depend on its plan alone. Nor does
     /// a run with a damaged or lost node, where a correct node may refuse a read.
     pub(in crate::conductor) fn insist_on_answers(&self, reads: FinalReads) -> FinalReads {
-        let Some(past) = &self.past_reads else {
-            return reads;
-        };
+        let past = &self.past_reads;
         if !past.warm_up.show_that_any_node_reads()
             || self.real_time.is_none()
             || self.monitor.is_decided()

@@ -45,9 +45,6 @@ impl Conductor {
     }
 
     pub(in crate::conductor) fn fit_load(&mut self, call: &MeasuredCall) {
-        if !self.behaviours.examines_stalls {
-            return;
-        }
         self.load.note(self.now, call);
 
         // Without positions a backlog looks like a hang, so the second half of the shortest wait

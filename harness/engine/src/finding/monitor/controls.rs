@@ -36,7 +36,7 @@ impl Monitor {
                 .outage
                 .as_ref()
                 .is_some_and(|outage| outage.is_long(now));
-        self.examines_stalls && is_waiting && !self.was_service_disturbed(now)
+        is_waiting && !self.was_service_disturbed(now)
     }
 
     /// A service that was asked at `asked_at` has not answered.

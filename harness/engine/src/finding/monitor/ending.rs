@@ -10,7 +10,7 @@ use crate::finding::patience::{Wait, Waiting};
 use crate::finding::record::{Finding, FindingKind, Symptom, listed, rounded};
 use crate::finding::replicas::{Convergence, ReplicaState, Settling};
 use crate::finding::stalls::Silence;
-use crate::proof::{EndRecord, Excuse, Observations, Proof, Unchecked};
+use crate::proof::{EndRecord, Excuse, Proof, Unchecked};
 use crate::units::nanos::Nanos;
 use crate::units::span;
 
@@ -232,10 +232,6 @@ impl Monitor {
     /// Records that the run cannot make a check. It then does not owe that check's proof.
     #[doc(hidden)]
     pub fn cannot_check(&mut self, unchecked: Unchecked) {
-        // A stored plan of the virtual lab has to write the file that it wrote then.
-        if !self.records_everything && unchecked == Unchecked::Replicas {
-            self.saw(Proof::Replicas);
-        }
         self.end.observations.unchecked.insert(unchecked);
     }
 
@@ -290,9 +286,6 @@ impl Monitor {
         record.observations.lacks_terms = !self.all_leaders.has_claims();
         if !record.observations.excusing_faults_ended.is_empty() {
             record.observations.ended_at = Some(now);
-        }
-        if !self.records_everything {
-            record.observations = Observations::default();
         }
         if let Some(wait) = self.recovery {
             let passed = now.since(wait.since);

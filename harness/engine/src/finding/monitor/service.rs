@@ -107,7 +107,7 @@ impl Monitor {
     }
 
     fn watches_lapses(&self) -> bool {
-        self.is_real && self.examines_stalls && self.rules.stall
+        self.is_real && self.rules.stall
     }
 
     /// Keeps the failures of each function that has used up its patience, since a restart may cure
@@ -240,7 +240,7 @@ impl Monitor {
     }
 
     pub(super) fn note_returns(&mut self, now: Nanos, status: &ClusterStatus) {
-        if self.exited.is_empty() || !self.examines_stalls || self.has_any_died() {
+        if self.exited.is_empty() || self.has_any_died() {
             return;
         }
         self.exited.retain(|node, exited_at| {
@@ -424,7 +424,7 @@ impl Monitor {
 
     /// Whether a real cluster has used up half of the time that `require_progress` allows.
     pub(crate) fn is_progress_due(&self, now: Nanos) -> bool {
-        if !self.is_real || !self.examines_stalls {
+        if !self.is_real {
             return false;
         }
         let wait = self.stalled_since(now).zip(self.required.progress);

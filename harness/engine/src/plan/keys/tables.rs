@@ -409,28 +409,29 @@ pub(super) const VIRTUAL: &[KeyRow] = keys! {
     "virtual.folder": Text = r#""server""# {
         is_recorded: true,
     }
-    /// whether assertions are read
+    /// whether the run has read assertions
     "virtual.assertions": Boolean = "true" {
         is_recorded: true,
     }
-    /// whether the exits that your own faults cause are recorded
-    "virtual.exits": Boolean = "true",
-        default "true if a fault has `exits`, unless the file has a `version`" {
+    /// has no effect
+    "virtual.exits": Boolean = "true" {
         is_recorded: true,
     }
-    /// whether [searched output](limits.md#buffered-output) is written line by line
+    /// has no effect
     "virtual.unbuffered": Boolean = "true" {
         is_recorded: true,
     }
-    /// whether `ending.json` is written, and a node whose final read fails is asked again
+    /// has no effect
     "virtual.ending": Boolean = "true" {
+        is_recorded: true,
+    }
+    /// has no effect
+    "virtual.revision": Integer = "3" {
         is_recorded: true,
     }
     /// whether the lab saves time: `fallocate` leaves holes unless a disk can fill, and Go's
     /// runtime is stopped and woken less often
     "virtual.lean": Boolean = "false", default "true, unless the file has a `version`" {}
-    /// which [answers](../how-it-works/virtual-rules.md#differences-from-linux) system calls get
-    "virtual.revision": Integer = "3", default "3, or 1 if the file has a `version`" {}
     /// the instructions at which [threads are held](../how-it-works/virtual-rules.md#breakpoints);
     /// `[]` keeps a hunt from drawing any
     "virtual.breakpoints": List(&Text) = r#"["/box/work/server+0x1a2b"]"# {}

@@ -48,7 +48,8 @@ impl Plan {
 
     /// Whether the run's programs get a file for their assertions, which the lab reads.
     pub fn reads_assertions(&self) -> bool {
-        self.keys.findings.assertions && self.behaviours().reads_assertions
+        let is_virtual = self.lab_kind().row().has_interleavings;
+        self.keys.findings.assertions && (!is_virtual || self.virtual_lab.assertions)
     }
 
     /// Whether the plan names a text to look for in the nodes' output. A line that stays in a
@@ -70,12 +71,6 @@ impl Plan {
     pub fn searches_workload_output(&self) -> bool {
         self.workload_program()
             .is_some_and(|workload| workload.completed.is_some())
-    }
-
-    /// Whether the lab may have programs write line by line, where their output is searched.
-    #[doc(hidden)]
-    pub fn may_unbuffer(&self) -> bool {
-        self.behaviours().unbuffers
     }
 
     /// The generator of the clients' operations.

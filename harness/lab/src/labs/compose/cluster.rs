@@ -20,7 +20,6 @@ use super::project::model::{escaped, sidecar_of};
 use super::project::{Project, Service};
 use super::sidecars::Sidecars;
 use crate::lab::packet_faults::PacketLinks;
-use crate::lab::sightings::Sightings;
 use crate::lab::verification::{error_text, prefix_error};
 use crate::recording::folder::Folder;
 
@@ -39,7 +38,6 @@ pub(super) struct ContainerCluster {
     /// The nodes whose next start is with the upgrade's image.
     nodes_to_upgrade: Mutex<BTreeSet<NodeName>>,
     seed: u64,
-    pub(super) sightings: Sightings,
 }
 
 impl ContainerCluster {
@@ -75,8 +73,6 @@ impl ContainerCluster {
             upgrade_image: None,
             nodes_to_upgrade: Mutex::default(),
             seed: plan.seed,
-            // This collects the symptoms that the lab observes during the run.
-            sightings: Sightings::default(),
         })
     }
 

@@ -12,6 +12,7 @@ use super::container::Shutdown;
 use super::sidecars::Sidecars;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
 use crate::lab::packet_faults::{self, PacketLinks};
+use crate::lab::sighting::Sighting;
 use crate::lab::verification::{Seen, all, over_if_ended, prefix_error};
 use crate::link::LinkFault;
 
@@ -99,9 +100,11 @@ impl Injection for ContainerOutage {
             let exit = cluster.container(node)?.end(*how).await;
             let exit = exit.map_err(prefix_error(node))?;
             if *how == Shutdown::Graceful {
-                cluster
-                    .sightings
-                    .add_exit(node, exit, Occasion::GracefulStop);
+                let _ = cluster.context.channels.sightings.send(Sighting::Exit {
+                    node: node.clone(),
+                    exit,
+                    occasion: Occasion::GracefulStop,
+                });
             }
             Ok(format!("{node} ended with {exit}"))
         });

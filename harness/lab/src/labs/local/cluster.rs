@@ -18,6 +18,7 @@ use super::nodes::{NodeEnvironment, Nodes};
 use super::services::LocalServices;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
+use crate::lab::sighting::Sighting;
 use crate::link::Links;
 use crate::namespaces::clocks::Skew;
 use crate::namespaces::netns::{self, ClientThread};
@@ -65,6 +66,7 @@ impl LocalCluster {
         launcher: Launcher,
         folder: &Folder,
         deaths: mpsc::UnboundedSender<Death>,
+        sightings: mpsc::UnboundedSender<Sighting>,
         clock: Clock,
     ) -> Result<LocalCluster, LabError> {
         // Build the network first, because all command lines depend on its addresses.
@@ -102,12 +104,13 @@ impl LocalCluster {
         let settings = &plan.keys;
         Ok(LocalCluster {
             cluster,
-            nodes: Nodes::new(spawner, launch_specs, deaths),
+            nodes: Nodes::new(spawner, launch_specs, deaths, sightings),
             services,
             network,
             seed: plan.seed,
             kills_children: settings.kill_children.unwrap_or(true),
-            restarts_silent_nodes: should_restart_silent_nodes(plan),
+            // A user's node that hangs after a disk fault has stalled, which a restart would hide.
+            restarts_silent_nodes: plan.system.is_none(),
             skews: Mutex::default(), // No clock is skewed yet.
             node_locks: one_lock_per_node(names),
             target,
@@ -190,12 +193,6 @@ fn choose_extra_port(plan: &Plan, reserved_ports: &mut Vec<ReservedPort>) -> io:
     // Nodes that share one address cannot share a port, so reserve a free one.
     let reserved = ReservedPort::new()?;
     Ok(reserved_ports.push_mut(reserved).address().port())
-}
-
-/// Whether to restart a node that hangs after a disk fault. A scenario that looks for stalls needs
-/// it left alone.
-fn should_restart_silent_nodes(plan: &Plan) -> bool {
-    plan.system.is_none() || !plan.behaviours().examines_stalls
 }
 
 fn one_lock_per_node(names: Vec<NodeName>) -> BTreeMap<NodeName, Arc<AsyncMutex<()>>> {

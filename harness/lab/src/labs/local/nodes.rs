@@ -16,7 +16,7 @@ use testimony_engine::{NodeName, NodeSpec, Program};
 use tokio::sync::mpsc;
 
 use crate::lab::death::{Death, watch};
-use crate::lab::sightings::Sightings;
+use crate::lab::sighting::Sighting;
 use crate::os::process::{Child, Exit, Spawner};
 pub(crate) use handling::Handling;
 use node::LocalNode;
@@ -34,7 +34,7 @@ pub(crate) struct Nodes {
     spawner: Spawner,
     nodes: BTreeMap<NodeName, LocalNode>,
     deaths: mpsc::UnboundedSender<Death>,
-    pub(crate) sightings: Sightings,
+    pub(crate) sightings: mpsc::UnboundedSender<Sighting>,
 }
 
 impl Nodes {
@@ -43,6 +43,7 @@ impl Nodes {
         spawner: Spawner,
         specs: BTreeMap<NodeName, (NodeSpec, NodeEnvironment)>,
         deaths: mpsc::UnboundedSender<Death>,
+        sightings: mpsc::UnboundedSender<Sighting>,
     ) -> Self {
         let nodes = specs
             .into_iter()
@@ -52,7 +53,7 @@ impl Nodes {
             spawner,
             nodes,
             deaths,
-            sightings: Sightings::default(),
+            sightings,
         }
     }
 
@@ -84,7 +85,11 @@ impl Nodes {
             if let Some(occasion) = at_end.occasion(at_start)
                 && !process.expected_to_end()
             {
-                sightings.add_exit(&owner, exit, occasion);
+                let _ = sightings.send(Sighting::Exit {
+                    node: owner.clone(),
+                    exit,
+                    occasion,
+                });
             }
             at_end != Handling::None
         };
@@ -212,7 +217,11 @@ impl Nodes {
 
         let ends = node.stop(STOP_PATIENCE).await;
         for exit in ends.iter().flatten() {
-            self.sightings.add_exit(name, *exit, occasion);
+            let _ = self.sightings.send(Sighting::Exit {
+                node: name.clone(),
+                exit: *exit,
+                occasion,
+            });
         }
         ends
     }

@@ -71,9 +71,11 @@ impl LocalServices {
 
         // Report crashes on a separate channel, so that they are not blamed on the nodes.
         let (death_sender, death_receiver) = mpsc::unbounded_channel();
+        // No fault provokes an exit of a service.
+        let (sightings, _) = mpsc::unbounded_channel();
         let spawner = Spawner::for_plan(launcher.clone(), plan)?;
         Ok(Some(LocalServices {
-            processes: Nodes::new(spawner, launch_specs, death_sender),
+            processes: Nodes::new(spawner, launch_specs, death_sender, sightings),
             readiness: readiness_checks,
             limit: startup_timeout,
             deaths: Mutex::new(Some(death_receiver)),

@@ -54,6 +54,7 @@ async fn scene(script: &str) -> Scene {
     let notes = RunChannels {
         clock: crate::os::clock::Clock::start(),
         deaths,
+        sightings: mpsc::unbounded_channel().0,
         fatal_errors: sender,
     };
     let cluster = Arc::new(MaelstromLab::new(&plan, launcher(), &folder, notes).unwrap());

@@ -70,9 +70,17 @@ impl Scene {
         plan.injections = kinds.iter().map(planned).collect();
         let files = Folder::create(folder.path(), &plan.node_names()).unwrap();
         let (notes, _) = mpsc::unbounded_channel();
-        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
-            .await
-            .unwrap();
+        let site = LocalCluster::build(
+            &plan,
+            target,
+            launcher(),
+            &files,
+            notes,
+            mpsc::unbounded_channel().0,
+            Clock::start(),
+        )
+        .await
+        .unwrap();
         let site = Arc::new(site);
         let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
         for node in site.nodes.names() {

@@ -43,7 +43,7 @@ impl ReservedPort {
     }
 
     fn reserve(reuses_address: bool) -> io::Result<Self> {
-        // The box has a network of its own, and a stored run has to get the same ports again.
+        // The box has a network of its own, and its ports must not depend on the machine's range.
         let system = system::current();
         if !inside::is_inside()
             && !overlaps(&system.ephemeral_ports())

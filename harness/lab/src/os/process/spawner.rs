@@ -110,7 +110,7 @@ impl Spawner {
         let secrets = secrets_of(plan)?;
         Ok(Spawner {
             starts: plan.reads_assertions().then(Mutex::default),
-            unbuffers_nodes: plan.searches_node_output() && plan.may_unbuffer(),
+            unbuffers_nodes: plan.searches_node_output(),
             ..Spawner::with(launcher, plan.variables_with(&secrets), secrets)?
         })
     }

@@ -125,10 +125,6 @@ impl AssertionWatch {
         let text = serde_json::to_vec_pretty(&self.seen).expect("assertions are words");
         fs::write(&self.summary, text).map_err(LabError::write(&self.summary))
     }
-
-    pub(in crate::run) fn close_files(&mut self) {
-        self.writers.clear();
-    }
 }
 
 /// A line of assertions without secrets. Only the texts that a finding quotes are changed, since a

@@ -67,7 +67,7 @@ impl TestContext {
         let is_searched = kind == FindingKind::Workload && self.plan.searches_workload_output();
         let start = Start {
             env: self.environment(seed)?,
-            unbuffered: is_searched && self.plan.may_unbuffer(),
+            unbuffered: is_searched,
             ..Start::with_log_file("/bin/sh", &words, self.output(kind))
         };
         Child::new(self.shell.spawner.start_asserting(start).await?).map(Running)

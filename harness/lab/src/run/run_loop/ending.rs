@@ -1,19 +1,13 @@
 //! The checks that end every run, after the faults are healed and the final reads are done. The
 //! monitor records each check that completes. Then the run is cleaned up, and its files written.
 
-use std::sync::Arc;
-
-use testimony_engine::plan::virtual_lab::Behaviours;
-use testimony_engine::{Conductor, Nanos};
+use testimony_engine::Nanos;
 
 use super::{
     LoopEvent, RunLoop, record_conductor_logs, record_ending, stop_lab, until_interrupt,
     with_deaths, with_refused_calls,
 };
 use crate::lab::error::LabError;
-use crate::recording::folder::Folder;
-use crate::run::host::command::Shell;
-use crate::run::node_watch::NodeWatch;
 use crate::run::options::Ended;
 use crate::run::own_test::faults::record_exits;
 use crate::run::own_test::programs::TestPrograms;
@@ -64,8 +58,7 @@ impl RunLoop {
         Ok(())
     }
 
-    /// Whether the run still waits for removed nodes to be members again. It reads the clock only
-    /// if some are missing, because each reading changes a virtual run's fingerprint.
+    /// Whether the run still waits for removed nodes to be members again.
     fn awaits_members(&mut self) -> bool {
         let has_recovered = self.conductor.has_recovered();
         let monitor = self.conductor.monitor();
@@ -157,20 +150,18 @@ impl RunLoop {
 
         // Write every file before looking at errors, so that one failure does not lose the others.
         let journal_result = self.journal.finish().and_then(|file| file.sync_all());
-        let mut writer = ResultWriter {
-            folder: &self.folder,
-            conductor: &mut self.conductor,
-            behaviours: &self.behaviours,
-            ended_at: run.ended_at,
-            has_unused_links,
-        };
+        let recording_result = self.recording.finish();
+        let findings_result = self.node_watch.close(run.ended_at, &mut self.conductor);
+        let mut ending = self.conductor.monitor().end_record(run.ended_at);
+        ending.observations.has_unused_links = has_unused_links;
+        ending.unstarted = self.shell.and_then(|shell| shell.take_unstarted());
         let write_results = [
             journal_result.map_err(LabError::write(&self.journal_path)),
-            self.recording.finish(),
+            recording_result,
             run.watch_result,
-            writer.write_findings_and_logs(&mut self.node_watch),
-            // The shell knows whether one of the user's commands could not be started.
-            writer.write_final_checks(self.shell),
+            findings_result,
+            record_conductor_logs(&self.folder, &self.conductor),
+            record_ending(&self.folder, &ending),
             record_exits(&self.folder, &node_exits),
             self.programs
                 .map_or(Ok(()), |programs| programs.record(&mut summary)),
@@ -239,42 +230,5 @@ impl PhasesOutcome {
                 tracing::warn!("{warning}");
             }
         }
-    }
-}
-
-/// Writes what the conductor knows at the end of a run to the run's folder.
-struct ResultWriter<'a> {
-    folder: &'a Folder,
-    conductor: &'a mut Conductor,
-    behaviours: &'a Behaviours,
-    ended_at: Nanos,
-    has_unused_links: bool,
-}
-
-impl ResultWriter<'_> {
-    /// Writes both the last findings and the conductor's logs, and returns the first error.
-    fn write_findings_and_logs(&mut self, watch: &mut NodeWatch) -> Result<(), LabError> {
-        // Stored runs of the virtual lab replay only with their own order of these steps.
-        if self.behaviours.closes_assertions_first {
-            let findings = watch.close(self.ended_at, self.conductor);
-            let logs = record_conductor_logs(self.folder, self.conductor);
-            findings.and(logs)
-        } else {
-            let logs = record_conductor_logs(self.folder, self.conductor);
-            let findings = watch.close(self.ended_at, self.conductor);
-            watch.assertions.close_files();
-            logs.and(findings)
-        }
-    }
-
-    /// Writes which final checks have completed, except in replays of runs that had no such file.
-    fn write_final_checks(&mut self, shell: Option<Arc<Shell>>) -> Result<(), LabError> {
-        let mut record = self.conductor.monitor().end_record(self.ended_at);
-        record.observations.has_unused_links = self.has_unused_links;
-        record.unstarted = shell.and_then(|shell| shell.take_unstarted());
-        if self.behaviours.has_whole_ending {
-            record_ending(self.folder, &record)?;
-        }
-        Ok(())
     }
 }

@@ -15,7 +15,7 @@ use super::RunLoop;
 use crate::lab::Lab;
 use crate::lab::death::Death;
 use crate::lab::error::LabError;
-use crate::lab::sightings::Sighting;
+use crate::lab::sighting::Sighting;
 use crate::run::processes::padding::Padding;
 
 /// The number used as process, key and value in the test write. No workload counts this high.
@@ -60,22 +60,15 @@ impl RunLoop {
         let time_limit = self.conductor.monitor().limit();
 
         // Write a small value first, so that a later failure can be blamed on the size.
-        if self.diagnoses_failures() {
-            let small_write = Box::pin(trial.write_small(&*lab, time_limit));
-            self.await_setup_step(small_write, LabError::Form).await?;
-        }
+        let small_write = Box::pin(trial.write_small(&*lab, time_limit));
+        self.await_setup_step(small_write, LabError::Form).await?;
 
-        let round_trip = trial.write_and_read_back(&*lab, time_limit, self.diagnoses_failures());
+        let round_trip = trial.write_and_read_back(&*lab, time_limit);
         let step = Box::pin(async { Ok(round_trip.await) });
         match self.await_setup_step(step, LabError::Form).await {
             Ok(outcome) => self.handle_trial_outcome(outcome, bytes),
             Err(error) => self.handle_trial_error(error, bytes),
         }
-    }
-
-    /// Whether the run finds out why a padded write failed. Only older stored runs do not.
-    fn diagnoses_failures(&self) -> bool {
-        self.behaviours.records_everything
     }
 
     /// Fails if a value of `bytes` was changed or plainly refused, and reports a hang as a finding.
@@ -88,7 +81,7 @@ impl RunLoop {
             TrialOutcome::Stored => Ok(()),
             TrialOutcome::Changed(read) => Err(LabError::ValueChanged { bytes, read }),
             TrialOutcome::Refused(why) => {
-                if self.diagnoses_failures() && self.has_logged_violation() {
+                if self.has_logged_violation() {
                     return Ok(());
                 }
                 Err(blame_value_size(LabError::Form(why), bytes))
@@ -106,7 +99,7 @@ impl RunLoop {
     /// the run.
     fn handle_trial_error(&mut self, error: LabError, bytes: usize) -> Result<(), LabError> {
         match error {
-            LabError::DiedAtStart(death) if self.diagnoses_failures() => {
+            LabError::DiedAtStart(death) => {
                 self.report_exit_on_padded_value(&death);
                 if self.conductor.monitor().is_decided() {
                     self.deaths.push(*death);
@@ -115,7 +108,7 @@ impl RunLoop {
                 Err(blame_value_size(LabError::DiedAtStart(death), bytes))
             }
             // The user's client may take only numbers.
-            LabError::Client(_) | LabError::DiedAtStart(_) => Err(blame_value_size(error, bytes)),
+            LabError::Client(_) => Err(blame_value_size(error, bytes)),
             _ => Err(error),
         }
     }
@@ -160,18 +153,11 @@ impl ValueTrial {
         })
     }
 
-    /// Writes the padded value and reads it back. If it `diagnoses_failures`, a failed call is
+    /// Writes the padded value and reads it back. A failed call is
     /// tried again with `time_limit`, to tell a refusal from a hang.
-    async fn write_and_read_back(
-        &mut self,
-        lab: &dyn Lab,
-        time_limit: Duration,
-        diagnoses_failures: bool,
-    ) -> TrialOutcome {
+    async fn write_and_read_back(&mut self, lab: &dyn Lab, time_limit: Duration) -> TrialOutcome {
         match self.repeat(lab).await {
-            TrialOutcome::Refused(_) if diagnoses_failures => {
-                self.examine_refusal(lab, time_limit).await
-            }
+            TrialOutcome::Refused(_) => self.examine_refusal(lab, time_limit).await,
             outcome => outcome,
         }
     }
@@ -271,9 +257,8 @@ impl ValueTrial {
         self.was_acknowledged |= matches!(written, Ending::Ok(_));
 
         // If writes take effect only after their time-out, the run would complete no update.
-        let is_in_time = self.was_acknowledged || !self.plan.behaviours().records_everything;
         match (written, read) {
-            (_, Ending::Ok(answer)) if is_in_time && has_trial_value(&answer) => {
+            (_, Ending::Ok(answer)) if self.was_acknowledged && has_trial_value(&answer) => {
                 TrialOutcome::Stored
             }
             (Ending::Fail(why) | Ending::Info(why), _) => {

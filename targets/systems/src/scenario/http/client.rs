@@ -34,8 +34,6 @@ pub(crate) struct OwnClient {
     pub(crate) process: ProcessId,
     pub(crate) workload: WorkloadKind,
     pub(crate) options: ClientOptions,
-    /// False only for a stored plan of the virtual lab, whose history has to stay the same.
-    pub(crate) names_asked_node: bool,
     /// Whether the answer to the last call could not be decoded.
     pub(crate) has_misread: bool,
 }
@@ -125,14 +123,8 @@ impl OwnClient {
             }
 
             if is_too_late_to_retry(deadline) {
-                // Replays of old plans name the next node, since their histories must not change.
-                let reported_index = if self.names_asked_node {
-                    asked_index
-                } else {
-                    node_index
-                };
                 let ending = Ending::Fail(error.into());
-                return self.reply(attempts, reported_index, ending, http_response);
+                return self.reply(attempts, asked_index, ending, http_response);
             }
         }
     }

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::processes::NodeGroup;
 use crate::lab::injection::Injection;
-use crate::lab::sightings::Sighting;
+use crate::lab::sighting::Sighting;
 use crate::lab::verification::{Seen, all, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 use crate::labs::local::nodes::Handling;
@@ -243,7 +243,7 @@ impl BrokenDisk {
         } else if answers_in_time(cluster, node).await {
             if has_written {
                 let sighting = Sighting::WentOnAfterDisk { node: node.clone() };
-                cluster.nodes.sightings.add(sighting);
+                let _ = cluster.nodes.sightings.send(sighting);
             }
             "went on"
         } else {
@@ -395,7 +395,7 @@ async fn leave_or_kill(local: &LocalCluster, node: &NodeName) -> Result<bool, St
 
     local.nodes.kill(node).await.map_err(prefix_error(node))?;
     let sighting = Sighting::SilentAfterDisk { node: node.clone() };
-    local.nodes.sightings.add(sighting);
+    let _ = local.nodes.sightings.send(sighting);
     Ok(false)
 }
 

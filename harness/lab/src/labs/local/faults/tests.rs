@@ -57,9 +57,17 @@ impl Scene {
             ..Scenario::default()
         };
         let plan = Plan::resolve(draft, &target.info()).unwrap();
-        let site = LocalCluster::build(&plan, target, launcher(), &files, notes, Clock::start())
-            .await
-            .unwrap();
+        let site = LocalCluster::build(
+            &plan,
+            target,
+            launcher(),
+            &files,
+            notes,
+            mpsc::unbounded_channel().0,
+            Clock::start(),
+        )
+        .await
+        .unwrap();
         let site = Arc::new(site);
         let lab = LocalLab::new(Arc::clone(&site), &plan, &files, Clock::start());
         let faults = Injections::new(Arc::new(lab), DEADLINE);
