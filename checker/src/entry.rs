@@ -16,9 +16,8 @@ use testimony_core::{Answer, Call, History, Model as Kind, Outcome, RecordedHist
 use crate::decide::solution::Solved;
 use crate::objects::for_object;
 use crate::objects::object::Object;
-use crate::shrink;
 use crate::shrink::judge::Judge;
-use crate::shrink::log::ShrinkLog;
+use crate::shrink::{self, Preface};
 use crate::spec::budget::Budget;
 use crate::spec::decode::{decode, verify_recorded_witness};
 use crate::spec::model::Model;
@@ -103,7 +102,7 @@ pub struct Decision<'a, I = Call, O = Answer> {
     tracer: Option<Tracer<'a, I, O>>,
 }
 
-type Conclude<'a, I, O> = Box<dyn FnOnce(Option<&mut ShrinkLog>) -> Verdict<I, O> + 'a>;
+type Conclude<'a, I, O> = Box<dyn FnOnce(&mut Preface) -> Verdict<I, O> + 'a>;
 
 impl<'a, I, O> Decision<'a, I, O> {
     /// A decision whose verdict is already final.
@@ -132,7 +131,7 @@ impl<'a, I, O> Decision<'a, I, O> {
     /// A decision that the history is illegal.
     pub(crate) fn illegal(
         judgement: Judgement<I, O>,
-        conclude: impl FnOnce(Option<&mut ShrinkLog>) -> Verdict<I, O> + 'a,
+        conclude: impl FnOnce(&mut Preface) -> Verdict<I, O> + 'a,
     ) -> Self {
         Decision {
             judgement,
@@ -173,32 +172,17 @@ impl<'a, I, O> Decision<'a, I, O> {
     /// bounded in steps; a raised stop flag makes the counterexample larger, not the verdict
     /// another.
     pub fn conclude(self) -> Judgement<I, O> {
-        self.conclude_into(None)
+        self.conclude_with_preface().0
     }
 
-    /// [`conclude`](Decision::conclude), and what the shrinker did; nothing unless the history is
-    /// illegal.
-    pub fn conclude_with_log(self) -> (Judgement<I, O>, ShrinkLog) {
-        let mut log = ShrinkLog::default();
-        (self.conclude_into(Some(&mut log)), log)
-    }
-
-    /// Like [`conclude_with_log`](Decision::conclude_with_log), but the log costs nothing, because
-    /// its `kept` is empty.
-    pub fn conclude_with_brief_log(self) -> (Judgement<I, O>, ShrinkLog) {
-        let mut log = ShrinkLog {
-            is_brief: true,
-            ..ShrinkLog::default()
-        };
-        (self.conclude_into(Some(&mut log)), log)
-    }
-
-    fn conclude_into(self, log: Option<&mut ShrinkLog>) -> Judgement<I, O> {
+    /// [`conclude`](Decision::conclude), and how the headline of a counterexample begins.
+    pub fn conclude_with_preface(self) -> (Judgement<I, O>, Preface) {
         let mut judgement = self.judgement;
+        let mut preface = Preface::default();
         if let Some(conclude) = self.conclude {
-            judgement.verdict = conclude(log);
+            judgement.verdict = conclude(&mut preface);
         }
-        judgement
+        (judgement, preface)
     }
 }
 
@@ -266,11 +250,11 @@ fn decide_linearizability<'a, I: Clone + Eq, O: Clone + Eq>(
         Solved::Illegal(key, stuck_at) => {
             let preliminary = with_statistics(counterexample_pending(&key, stuck_at));
             let budget = budget.clone();
-            Decision::illegal(preliminary, move |log| {
+            Decision::illegal(preliminary, move |preface| {
                 // `history` has not been simplified, so there is no separate original to quote.
                 let original = None;
                 shrink::find_counterexample(
-                    &*checker, history, original, &key, stuck_at, &budget, log,
+                    &*checker, history, original, &key, stuck_at, &budget, preface,
                 )
             })
         }

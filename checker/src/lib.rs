@@ -110,7 +110,7 @@ pub use entry::{beginning, oracle, own};
 pub use explain::{Accusation, CycleEdge, Explanation, Why};
 pub use model::Model;
 pub use online as stream;
-pub use shrink::log::{Kept, PassLog, ShrinkLog};
+pub use shrink::Preface;
 pub use shrink::reductions::{ELIDED, GIVEN, JOINED, LATEST, OVERWRITES, SUMMED_UP};
 pub use spec::budget::Budget;
 pub use spec::{budget, model, verdict, witness};

@@ -3,8 +3,6 @@
 
 mod confirm;
 pub(crate) mod judge;
-mod kept;
-pub(crate) mod log;
 pub(crate) mod reductions;
 mod shrinker;
 
@@ -17,7 +15,6 @@ use crate::spec::explanation::{Explained, Explanation};
 use crate::spec::operations::{ranked, select};
 use crate::spec::verdict::{Counterexample, Exhausted, Note, Reason, Verdict};
 use judge::Judge;
-use log::ShrinkLog;
 use shrinker::{Shrinker, Shrunk};
 
 /// The largest counterexample, in operations, that gets a full explanation.
@@ -25,6 +22,16 @@ const EXPLAINED_MOST: usize = 1000;
 /// The most states that brute force tries when it checks the shown operations as they were
 /// recorded.
 const SHOWN_STATES: usize = 10_000;
+
+/// The words with which a headline may begin: "after" an operation that stands for all before it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Preface {
+    /// Whether the headline begins that way.
+    pub exists: bool,
+    /// The `index` of that operation's invocation, if the counterexample can do without it, because
+    /// it only shows that the object had its initial state again.
+    pub dropped_anchor: Option<u64>,
+}
 
 /// Reduces a consistency violation on `key` to a counterexample that is small enough for a person
 /// to read, double-checks it, and explains it in words.
@@ -38,7 +45,7 @@ pub(crate) fn find_counterexample<I: Clone + Eq, O: Clone + Eq>(
     key: &Option<Value>,
     stuck_at: Option<u32>,
     budget: &Budget,
-    mut diagnostics: Option<&mut ShrinkLog>,
+    preface: &mut Preface,
 ) -> Verdict<I, O> {
     // Keys are independent, so only the operations on this one matter.
     let on_key = select_key(checker, history, key);
@@ -55,33 +62,24 @@ pub(crate) fn find_counterexample<I: Clone + Eq, O: Clone + Eq>(
 
     // Remove operations for as long as the remaining ones still show the violation.
     let failure_time = stuck_at.and_then(|op| history.operations()[op as usize].returned);
-    let shrunk = shrink(
-        checker,
-        ops_to_shrink,
-        &to_quote,
-        failure_time,
-        budget,
-        diagnostics.as_deref_mut(),
-    );
+    let shrunk = shrink(checker, ops_to_shrink, &to_quote, failure_time, budget);
 
     // If the double check fails, the bug is ours, and we must not blame the system under test.
-    match confirm_and_explain(checker, key, shrunk, &to_quote, budget, diagnostics) {
+    match confirm_and_explain(checker, key, shrunk, &to_quote, budget, preface) {
         Ok(counterexample) => Verdict::Illegal(Box::new(counterexample)),
         Err(problem) => Verdict::Undecided(evidence_failed(key, problem)),
     }
 }
 
-/// Shrinks `operations` to a few that are still illegal, and records in `diagnostics` how it went.
+/// Shrinks `operations` to a few that are still illegal.
 fn shrink<I: Clone + Eq, O: Clone + Eq>(
     checker: &dyn Judge<I, O>,
     operations: Vec<Operation<I, O>>,
     original: &History<I, O>,
     failure_time: Option<Position>,
     budget: &Budget,
-    diagnostics: Option<&mut ShrinkLog>,
 ) -> Shrunk<I, O> {
     let mut shrinker = Shrinker::new(checker, budget, operations, failure_time);
-    shrinker.log = diagnostics.as_deref().cloned().unwrap_or_default();
     let mut shrunk = shrinker.shrink();
 
     // Erasing entries of an append-only log lowers the later offsets, so the remaining operations
@@ -89,14 +87,6 @@ fn shrink<I: Clone + Eq, O: Clone + Eq>(
     if rests_on_erased_answers(checker, &shrunk, original, budget) {
         shrinker = shrinker.restart_keeping_offsets(original, failure_time);
         shrunk = shrinker.shrink();
-    }
-
-    if let Some(diagnostics) = diagnostics {
-        *diagnostics = shrinker.log;
-        if !diagnostics.is_brief {
-            diagnostics.kept =
-                kept::kept(checker, &shrunk.operations, original, shrunk.anchor, budget);
-        }
     }
     shrunk
 }
@@ -109,20 +99,18 @@ fn confirm_and_explain<I: Clone + Eq, O: Clone + Eq>(
     mut shrunk: Shrunk<I, O>,
     original: &History<I, O>,
     budget: &Budget,
-    diagnostics: Option<&mut ShrinkLog>,
+    preface: &mut Preface,
 ) -> Result<Counterexample<I, O>, String> {
     let operations = History::from_operations(ranked(shrunk.operations));
     let confirmed_by = confirm::confirm(checker, &operations, budget)?;
 
     tidy_notes(&mut shrunk.notes, &operations);
     let explained = explain(checker, &operations, original, shrunk.anchor);
-    if let Some(diagnostics) = diagnostics {
-        diagnostics.has_preface = explained.has_preface;
-        diagnostics.dropped_anchor = shrunk.anchor.filter(|&anchor| {
-            let mut kept = operations.operations().iter();
-            explained.has_preface && kept.all(|operation| operation.call.index != anchor)
-        });
-    }
+    preface.exists = explained.has_preface;
+    preface.dropped_anchor = shrunk.anchor.filter(|&anchor| {
+        let mut kept = operations.operations().iter();
+        explained.has_preface && kept.all(|operation| operation.call.index != anchor)
+    });
 
     Ok(Counterexample {
         key: key.clone(),

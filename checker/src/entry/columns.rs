@@ -21,8 +21,7 @@ use crate::objects::register::columns;
 use crate::objects::register::columns::Columns;
 use crate::objects::register::zones::{Conflict, Zoned};
 use crate::search::{Found, SearchAnswer, Work};
-use crate::shrink;
-use crate::shrink::log::{Pass, ShrinkLog};
+use crate::shrink::{self, Preface};
 use crate::spec::budget::Budget;
 use crate::spec::partition::Stall;
 use crate::spec::values::canonical;
@@ -176,9 +175,9 @@ impl<'a> ColumnCheck<'a> {
         key: Option<Value>,
         furthest: Option<u32>,
     ) -> Decision<'a> {
-        Decision::illegal(judgement, move |log| {
+        Decision::illegal(judgement, move |preface| {
             let rest = self.history.select(&numbers);
-            self.conclude_illegal(&rest, None, &key, furthest, log)
+            self.conclude_illegal(&rest, None, &key, furthest, preface)
         })
     }
 
@@ -190,13 +189,13 @@ impl<'a> ColumnCheck<'a> {
         recorded: Option<RecordedHistory>,
         key: &Option<Value>,
         furthest: Option<u32>,
-        log: Option<&mut ShrinkLog>,
+        preface: &mut Preface,
     ) -> Verdict {
         let model = self.history.model();
         for_object!(model, B => match RecordedJudge::<B>::new(model, self.initial.as_ref()) {
             Ok(judge) => {
                 let budget = &self.budget;
-                shrink::find_counterexample(&judge, history, recorded, key, furthest, budget, log)
+                shrink::find_counterexample(&judge, history, recorded, key, furthest, budget, preface)
             }
             Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
         })
@@ -230,13 +229,10 @@ impl<'a> ColumnCheck<'a> {
         let judgement = self.statistics_so_far(excused);
         let key = self.keys.value(self.history, conflict.register);
         let operations = self.keys.operations(conflict.register);
-        let conclude = move |mut log: Option<&mut ShrinkLog>| {
+        let conclude = move |preface: &mut Preface| {
             let recorded = Some(self.history.select(&conflict.rows));
             let small = conflict.history(self.history);
-            if let Some(log) = &mut log {
-                log.row(Pass::SUSPECTS).removed = (operations - small.operations().len()) as u64;
-            }
-            let verdict = self.conclude_illegal(&small, recorded, &key, None, log);
+            let verdict = self.conclude_illegal(&small, recorded, &key, None, preface);
             conflict.note(verdict, self.history, operations)
         };
         Decision::illegal(judgement, conclude)

@@ -42,7 +42,6 @@ use rustc_hash::FxHashSet;
 use testimony_core::{History, Operation, Outcome, Position};
 
 use super::judge::Judge;
-use super::log::{Pass, ShrinkLog};
 use super::reductions::{Anchor, JOINED, LATEST, Lead, Reductions, Relaxed};
 use crate::decide::solution::{Solution, Solved};
 use crate::spec::budget::Budget;
@@ -132,9 +131,6 @@ pub(super) struct Shrinker<'a, I, O> {
     follows_leads: bool,
     /// Whether an element is erased only if no other gets a new offset by that.
     keeps_offsets: bool,
-    /// The pass that is running.
-    pass: Pass,
-    pub(super) log: ShrinkLog,
 }
 
 impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
@@ -163,12 +159,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
             until: failure_time,
             follows_leads: true,
             keeps_offsets: false,
-            pass: Pass::SUSPECTS,
-            log: ShrinkLog::default(),
         }
     }
 
-    /// A new shrinker for `history` that changes no offsets, and continues this one's log.
+    /// A new shrinker for `history` that changes no offsets.
     pub(super) fn restart_keeping_offsets(
         self,
         history: &History<I, O>,
@@ -177,7 +171,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let operations = history.operations().to_vec();
         Shrinker {
             keeps_offsets: true,
-            log: self.log,
             ..Shrinker::new(self.judge, self.budget, operations, failure_time)
         }
     }
@@ -265,7 +258,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         self.drop_in_bulk();
         let checkpoint = self.shrunk();
         if self.current.len() > MOST_RELAXED {
-            self.log.row(Pass::RELAX).out_of_budget = true;
             return checkpoint;
         }
         self.new_phase().relax();
@@ -332,7 +324,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// The cost of finding the remaining operations illegal, without limits; `None` if stopped.
     fn measure_check(&mut self) -> Option<u64> {
-        self.pass = Pass::MEASURE;
         self.lift_limits();
         let all = History::from_operations(self.current.clone());
         let is_illegal = self.is_illegal(&all);
@@ -361,12 +352,10 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Repeats the passes that drop, open and weaken single operations, until nothing changes.
     fn relax(&mut self) {
-        self.pass = Pass::RELAX;
         while !self.is_out_of_budget() {
             let before = self.current.clone();
             let (fewer, notes) = self.simplified(&self.current);
             self.current = fewer;
-            self.count_removed(Pass::UNNOTICED, before.len());
             self.notes.extend(notes);
             // Try merging updates before their outcomes are made unknown, because often only
             // completed ones can be merged.
@@ -385,19 +374,9 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    fn is_out_of_budget(&mut self) -> bool {
+    fn is_out_of_budget(&self) -> bool {
         let enough = self.total_steps >= self.total_limit || self.search_steps >= self.search_limit;
-        let is_over = enough || self.phase_steps >= self.phase_limit || self.budget.stopped();
-        if is_over {
-            self.log.row(self.pass).out_of_budget = true;
-        }
-        is_over
-    }
-
-    fn count_removed(&mut self, pass: Pass, before: usize) {
-        if before > self.current.len() {
-            self.log.row(pass).removed += (before - self.current.len()) as u64;
-        }
+        enough || self.phase_steps >= self.phase_limit || self.budget.stopped()
     }
 
     /// Adopts `operations` if they are still illegal, and returns whether they are.
@@ -413,7 +392,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
         let before = std::mem::replace(&mut self.current, history.into_operations());
         self.note_opened(&before);
-        self.count_removed(self.pass, before.len());
         Some(before)
     }
 
@@ -425,7 +403,7 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         let Ok(solution) = self.judge.solve(history, &self.budget_for_one_check()) else {
             return false;
         };
-        self.record_check(history, &solution);
+        self.charge_check(history, &solution);
         matches!(solution.decision, Solved::Illegal(..))
     }
 
@@ -443,22 +421,13 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
         }
     }
 
-    /// Charges a check of `history` to the budgets, and counts it in the log.
-    fn record_check(&mut self, history: &History<I, O>, solution: &Solution) {
+    /// Charges a check of `history` to the budgets.
+    fn charge_check(&mut self, history: &History<I, O>, solution: &Solution) {
         // A check costs time for each operation, even if its search takes no step.
         let cost = solution.work.steps + history.operations().len() as u64 * STEPS_PER_OPERATION;
         self.phase_steps += cost;
         self.total_steps += cost;
         self.search_steps += solution.work.steps;
-
-        let row = self.log.row(self.pass);
-        row.tried += 1;
-        row.steps += cost;
-        match solution.decision {
-            Solved::Illegal(..) => row.accepted += 1,
-            Solved::Orders(_) => row.refused += 1,
-            Solved::Undecided(_) => row.undecided += 1,
-        }
     }
 
     fn note_opened(&mut self, before: &[Operation<I, O>]) {
@@ -475,7 +444,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Cuts the history to its shortest prefix that is still illegal.
     fn cut_to_prefix(&mut self) {
-        self.pass = Pass::CUT;
         let mut returns: Vec<Position> = self.current.iter().filter_map(|op| op.returned).collect();
         returns.sort_unstable();
         returns.dedup();
@@ -523,7 +491,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// Starts at the last operation after which the state is known and the rest is still illegal.
     /// Whether there is one.
     fn anchor(&mut self) -> bool {
-        self.pass = Pass::ANCHOR;
         let only = self.reductions.only_element(&self.current);
         for place in (0..self.current.len()).rev() {
             if self.is_out_of_budget() {
@@ -569,10 +536,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
 
     /// Drops pure operations and relaxes others, in ever smaller groups.
     fn relax_groups(&mut self, forget: Forget) {
-        self.pass = match forget {
-            Forget::Answer => Pass::WEAKEN,
-            Forget::Outcome => Pass::RELAX,
-        };
         let mut size = self.current.len().div_ceil(2).max(1);
         loop {
             let mut start = 0;
@@ -592,7 +555,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     /// Removes the precondition of each unknown operation, if that lets other operations be
     /// dropped.
     fn loosen_each(&mut self) {
-        self.pass = Pass::WEAKEN;
         let indices: Vec<u64> = self.current.iter().map(|op| op.call.index).collect();
         for index in indices {
             if let Some(place) = self.place_of(index)
@@ -637,7 +599,6 @@ impl<'a, I: Clone + Eq, O: Clone + Eq> Shrinker<'a, I, O> {
     }
 
     fn weaken_each(&mut self) {
-        self.pass = Pass::WEAKEN;
         for place in 0..self.current.len() {
             if self.is_out_of_budget() {
                 return;

@@ -27,7 +27,6 @@ mod queue_drains;
 mod ranked;
 mod relaxed;
 mod scripted;
-mod shrink_log;
 #[cfg(slow_tests)]
 mod shrinking_long_histories;
 mod simulated;

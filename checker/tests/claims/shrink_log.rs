@@ -1,10 +1,10 @@
-//! The shrinker's log accounts for the counterexample, and changes nothing.
+//! Concluding a decision gives the judgement of a whole check, and a stop leaves its verdict.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use testimony_checker::models::counter::{Counter, CounterInput, CounterOutput};
-use testimony_checker::{Budget, ShrinkLog, Verdict, check, decide};
+use testimony_checker::{Budget, check, decide};
 use testimony_history::History;
 
 /// One addition, and reads that return these numbers.
@@ -20,39 +20,21 @@ fn reads(numbers: &[i128]) -> History<CounterInput, CounterOutput> {
 }
 
 #[test]
-fn the_passes_account_for_every_operation() {
+fn a_concluded_decision_has_the_shrunk_counterexample_of_a_check() {
     let model = Counter::new(0);
     let history = reads(&[1, 1, 0, 1, 1, 1]);
     let budget = Budget::for_tests();
-    let (judgement, log) = decide(&model, &history, &budget).conclude_with_log();
+    let (judgement, _) = decide(&model, &history, &budget).conclude_with_preface();
     assert_eq!(
         format!("{judgement:?}"),
         format!("{:?}", check(&model, &history, &budget))
     );
-    let Verdict::Illegal(found) = judgement.verdict else {
-        panic!("a read is stale")
-    };
-    let removed: Vec<_> = log
-        .passes
-        .iter()
-        .map(|row| (row.name, row.removed))
-        .collect();
-    assert_eq!(removed, [("measure", 0), ("cut", 3), ("relax", 1)]);
-    for row in &log.passes {
-        assert_eq!(row.tried, row.accepted + row.refused, "{log}");
-        assert!(row.steps > 0 && !row.out_of_budget, "{log}");
-    }
-    assert_eq!(log.kept.len(), found.operations.operations().len());
-    assert_eq!(log.kept.len(), 7 - 3 - 1);
-    assert!(
-        log.kept[0].reason.starts_with("it may change the state"),
-        "{log}"
-    );
-    assert_eq!(log.kept[2].reason, "without it the rest is linearizable");
+    let found = judgement.verdict.counterexample().expect("a read is stale");
+    assert_eq!(found.operations.operations().len(), 3);
 }
 
 #[test]
-fn a_stopped_shrinker_says_so() {
+fn a_stopped_shrinker_leaves_the_history_illegal() {
     let model = Counter::new(0);
     let history = reads(&[1, 0, 1]);
     let stop = Arc::new(AtomicBool::new(false));
@@ -62,12 +44,5 @@ fn a_stopped_shrinker_says_so() {
     };
     let decision = decide(&model, &history, &budget);
     stop.store(true, Ordering::Relaxed);
-    let (_, log) = decision.conclude_with_log();
-    assert!(log.to_string().contains("(out of budget)"), "{log}");
-}
-
-#[test]
-fn a_legal_history_has_an_empty_log() {
-    let (_, log) = decide(&Counter::new(0), &reads(&[1]), &Budget::for_tests()).conclude_with_log();
-    assert_eq!(log, ShrinkLog::default());
+    assert!(decision.conclude().verdict.counterexample().is_some());
 }

@@ -10,7 +10,7 @@ mod failed_calls;
 mod findings;
 mod gaps;
 mod missed;
-pub mod outcome;
+pub(crate) mod outcome;
 mod owed;
 pub(crate) mod properties;
 mod reason;
@@ -27,13 +27,10 @@ use testimony_engine::{InjectionRecord, NodeName, Plan, RunSummary};
 
 pub use gaps::own_fault_name;
 use outcome::RunOutcome;
-pub use reason::NO_WRITE_READ;
-pub(crate) use reason::Reason;
-pub(crate) use reason::UPDATES_UNREAD;
+pub(crate) use reason::{NO_WRITE_READ, Reason, UPDATES_UNREAD};
 
 /// All that is known of a run. Start from [`Evidence::new`], and set what else is known.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Evidence<'a> {
     /// The plan of the run.
     pub plan: &'a Plan,
@@ -43,8 +40,7 @@ pub struct Evidence<'a> {
     pub summary: &'a RunSummary,
     /// The findings as the lab wrote them down.
     pub findings: &'a [Finding],
-    /// The lab's record of the run's final checks. A lab before 0.1.4 recorded only the steps that
-    /// it missed.
+    /// The lab's record of the run's final checks, if it wrote one.
     pub ending: Option<&'a EndRecord>,
     /// The lab's sentences about why the run broke off.
     pub remarks: &'a [String],
@@ -72,7 +68,6 @@ pub struct Evidence<'a> {
 
 /// Describes a history that passes only without what the scenario excuses.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ExcusedAnswers {
     /// A wrong answer of the whole history, in words. `None` if that history is undecided.
     pub first: Option<String>,
@@ -85,7 +80,6 @@ pub struct ExcusedAnswers {
 
 /// The outcome of a run, and the reasons for it.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Decision {
     /// The outcome, which gives the exit code.
     pub outcome: RunOutcome,
@@ -97,7 +91,6 @@ pub struct Decision {
     /// are any, its plan cannot confirm a fix.
     pub missed: BTreeSet<Proof>,
     /// What the run has checked, if it has passed.
-    #[doc(hidden)]
     pub properties: properties::RunProperties,
     /// Why requirements for a pass were not met. The later reasons mostly follow from the earlier
     /// ones.
@@ -106,7 +99,6 @@ pub struct Decision {
 
 /// Whether a run met one requirement for a pass, such as verified faults or recovery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ProofState {
     /// The run met this requirement for a pass.
     Seen,

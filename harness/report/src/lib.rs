@@ -4,9 +4,11 @@
 //!
 //! Everything here is a function from data to text or to an [`std::io::Write`]. There is no clock,
 //! no file and no network in this crate; the same data gives the same bytes.
+//!
+//! This crate is internal to Testimony, and may change in any release. Only [`RunOutcome`] is
+//! promised, as `testimony::Outcome`.
 
 mod blame;
-mod compat;
 mod decision;
 pub mod evidence;
 mod exploration;
@@ -19,15 +21,11 @@ mod words;
 
 pub use blame::{behind, denied, power};
 pub use decision::outcome::RunOutcome;
-#[doc(hidden)]
 pub use decision::properties::RunProperties;
-pub use decision::{
-    Decision, Evidence, ExcusedAnswers, NO_WRITE_READ, ProofState, decide, outcome, own_fault_name,
-};
-#[doc(hidden)]
+pub use decision::{Decision, Evidence, ExcusedAnswers, ProofState, decide, own_fault_name};
 pub use exploration::{Exploration, PageFocus, TraceKey};
 pub use findings::figures::Figures;
-pub use findings::file::{MANY, completes_too_few};
+pub use findings::file::completes_too_few;
 pub use findings::property::verdict_name;
 pub use findings::report::{Detail, Report, Timings};
 pub use findings::run::RunFacts;
@@ -35,20 +33,16 @@ pub use findings::run::finding::Violation;
 pub use findings::run::logs::{LogFile, LogLine};
 pub use findings::run::stops::NumberedOperation;
 pub use findings::stopped_early::StoppedEarly;
-pub use findings::understanding::Tally;
-pub use findings::{order, stopped_early, understanding};
+pub use findings::understanding::{self, Tally};
 pub use formats::junit;
 pub use formats::quotation;
 pub use overview::abridger::Abridger;
 pub use overview::harm::HarmKind;
 pub use overview::recap;
 pub use scene::nemesis::healed_at;
-pub use scene::surroundings::{key_history, neighbours};
+pub use scene::surroundings::neighbours;
 pub use words::advice::{left_out, not_checked, uncalled};
 pub use words::phrase::counted;
-
-pub use compat::{check_report, html, promise, run_report, story};
-pub use compat::{check_report::CheckReport, run_report::RunReport};
 
 /// The page of many runs.
 pub mod campaign {
@@ -59,18 +53,15 @@ pub mod campaign {
 
 /// Output for GitHub Actions: annotations on standard output, and a step summary in Markdown.
 pub mod github {
-    pub use crate::compat::github::{annotations, summary};
     pub use crate::formats::github::{Annotations, Page, of_hunt, summary_of_lost, warning};
 }
 
 /// Verdicts as JSON.
 pub mod json {
-    pub use crate::compat::json::{check, check_understood, run, with_levels, with_shrinking};
-    pub use crate::formats::json::{RunObjection, of_history, of_run, shrinking};
+    pub use crate::formats::json::{RunObjection, of_history, of_run};
 }
 
 /// Text for a terminal.
 pub mod text {
-    pub use crate::compat::text::{check, check_understood, order, run};
-    pub use crate::formats::text::{Layout, shrinking};
+    pub use crate::formats::text::Layout;
 }

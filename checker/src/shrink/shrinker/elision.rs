@@ -8,7 +8,6 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::{Operation, Outcome, Value};
 
 use super::{Forget, MOST_OPENED, SMALL, STEPS_PER_OPERATION, Shrinker, weaken};
-use crate::shrink::log::Pass;
 use crate::shrink::reductions::{ELIDED, Lead, Relaxed};
 use crate::spec::operations::{open, select};
 use crate::spec::values::distinct;
@@ -34,7 +33,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// quarters costs at most three passes over the operations, and half as much in each later
     /// round. If no pair is illegal, as with several lost elements, smaller parts are dropped.
     pub(super) fn halve(&mut self) {
-        self.pass = Pass::ELEMENTS;
         let mut in_halves = true;
         loop {
             let elements = self.reductions.elements(&self.current);
@@ -68,7 +66,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     /// Leaves out elements: all but one, if one will do, or else in ever smaller groups.
     pub(super) fn erase_elements(&mut self) {
-        self.pass = Pass::ELEMENTS;
         if self.is_out_of_budget() {
             return;
         }
@@ -116,7 +113,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Narrows a log or queue to a range of its places, unless it is small already. It tries to cut
     /// half from either end, and then ever less.
     pub(super) fn excerpt(&mut self) {
-        self.pass = Pass::EXCERPT;
         if self.current.len() <= SMALL {
             return;
         }
@@ -134,7 +130,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Keeps only the elements or places that a lead names, if they are illegal, and returns
     /// whether so.
     pub(super) fn follow(&mut self, lead: Option<Lead>) -> bool {
-        self.pass = Pass::SUSPECTS;
         match lead {
             Some(Lead::Places(places)) => self.take_excerpt(places),
             Some(Lead::Elements(kept)) => {
@@ -170,7 +165,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
 
     /// Merges or drops the updates that no answer tells apart, if the result is still illegal.
     pub(super) fn fold(&mut self) {
-        self.pass = Pass::FOLD;
         if let Some(folded) = self.reductions.folded(&self.current, self.anchor) {
             let left = select(&folded.operations, &folded.keep);
             self.accept_changed(left, folded.text);

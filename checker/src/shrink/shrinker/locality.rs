@@ -4,7 +4,6 @@
 use testimony_core::{Operation, Position, Value};
 
 use super::{CHECK_FACTOR, CHECK_STEPS, LONG, PHASE_FACTOR, SMALL, STEPS_PER_OPERATION, Shrinker};
-use crate::shrink::log::Pass;
 use crate::shrink::reductions::{Anchor, Folded, LATEST, Lead, SUMMED_UP};
 use crate::spec::operations::{open, prefix, select};
 use crate::spec::verdict::Note;
@@ -70,11 +69,9 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         part: Vec<Operation<I, O>>,
         start: impl FnOnce(&mut Self) -> bool,
     ) -> Option<Vec<Operation<I, O>>> {
-        let cut_off = self.current.len() - part.len();
         let whole = std::mem::replace(&mut self.current, part);
         if start(self) {
             self.note_opened(&whole);
-            self.log.row(Pass::CUT).removed += cut_off as u64;
             return Some(whole);
         }
         self.current = whole;
@@ -84,7 +81,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Tries to drop all pure operations at once. The rest of a queue's history often has thousands
     /// of empty dequeues, and without them a contradiction needs no anchor.
     fn drop_pure(&mut self) {
-        self.pass = Pass::RELAX;
         let changes = |op: &Operation<I, O>| !self.judge.is_pure(op);
         let keep: Vec<bool> = self.current.iter().map(changes).collect();
         if keep.contains(&false) {
@@ -123,7 +119,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Drops as much of the beginning as possible, and allows every state that it could have led
     /// to. A history of one element is skipped, because an anchor leaves fewer operations there.
     pub(super) fn start_late(&mut self) {
-        self.pass = Pass::LATE_START;
         if self.current.len() <= SMALL || self.reductions.only_element(&self.current).is_some() {
             return;
         }
@@ -148,7 +143,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             return;
         }
         for (operation, ending) in self.reductions.endings(&self.current, self.budget) {
-            self.pass = Pass::LATE_START;
             self.set_limits(0);
             if self.adopt_if_illegal(ending) {
                 self.notes.push(Note {
@@ -174,7 +168,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// anchor does not work for a busy counter: it makes the overlapping additions optional, and
     /// they can then explain any error.
     fn fold_nearby(&mut self) -> bool {
-        self.pass = Pass::FOLD;
         if !self.reductions.folds() {
             return false;
         }
@@ -214,7 +207,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Cuts the history to an illegal prefix, and then tries to start it at a late operation that
     /// reveals the state.
     fn cut_and_anchor(&mut self) {
-        self.pass = Pass::CUT;
         self.lift_limits();
         let is_cut = self
             .until
@@ -229,7 +221,6 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
     /// Tries anchors ever farther from the end, among the operations called from `since` on.
     /// Operations that returned before `since` may be missing, as such an anchor drops them anyway.
     fn anchor_near_the_end(&mut self, since: Position) -> bool {
-        self.pass = Pass::ANCHOR;
         let only = self.reductions.only_element(&self.current);
         let mut after = NEAREST;
         while after < self.current.len() && !self.is_out_of_budget() {

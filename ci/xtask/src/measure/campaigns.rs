@@ -31,9 +31,8 @@ impl Campaigns {
     fn protocols(&self, targets: &[Value]) -> Result<String> {
         let mut table = format!(
             "Each run has {} under faults.\n\n\
-             | target | seeds | passed | findings | undecided | broken | operations | \
-             times as fast |\n\
-             |---|---|---|---|---|---|---|---|\n",
+             | target | seeds | passed | findings | undecided | broken | operations |\n\
+             |---|---|---|---|---|---|---|\n",
             self.time
         );
         for target in targets {
@@ -42,19 +41,34 @@ impl Campaigns {
             let modes = modes.iter().filter_map(Value::as_str);
             let named = modes.map(|mode| format!("{name}:{mode}"));
             for target in std::iter::once(name.clone()).chain(named) {
-                let range = format!("0..{}", self.seeds);
-                let words = ["--target", &target, "--seeds", &range, "--keep-going"];
-                let campaign = self.simulate(&[&words[..], &["--keep", "0"]].concat())?;
+                let campaign = self.simulate(&target)?;
                 table.push_str(&row(&target, &campaign));
             }
         }
         Ok(table)
     }
 
-    /// Runs `testimony simulate` and returns its JSON, whether or not the campaign passed.
-    fn simulate(&self, words: &[&str]) -> Result<Value> {
-        let fixed = ["simulate", "--json", "--time", &self.time];
-        testimony(&self.program, &[&fixed[..], words].concat())
+    /// Simulates all seeds of `target`, and returns their JSON, whether or not they passed.
+    fn simulate(&self, target: &str) -> Result<Value> {
+        let seeds = self.seeds.to_string();
+        let out = toolbox::root()
+            .join("target/campaigns")
+            .display()
+            .to_string();
+
+        // Only a shard prints the sums over its runs.
+        let fixed = [
+            "run",
+            "--lab",
+            "sim",
+            "--shard",
+            "1/1",
+            "--keep-going",
+            "--json",
+        ];
+        let runs = ["--target", target, "--seeds", &seeds, "--time", &self.time];
+        let storage = ["--out", &out, "--out-limit", "200MB"];
+        testimony(&self.program, &[&fixed[..], &runs, &storage].concat())
     }
 }
 
@@ -74,10 +88,8 @@ pub(crate) fn targets(program: &Path) -> Result<Vec<Value>> {
 fn row(target: &str, campaign: &Value) -> String {
     let number = |name: &str| campaign[name].as_u64().unwrap_or(0);
     let findings = campaign["findings"].as_array().map_or(0, Vec::len);
-    let seconds = |name: &str| campaign[name].as_f64().unwrap_or(0.0);
-    let speed = seconds("virtual_seconds") / seconds("seconds").max(0.001);
     let line = format!(
-        "| {target} | {} | {} | {findings} | {} | {} | {} | {speed:.0} |\n",
+        "| {target} | {} | {} | {findings} | {} | {} | {} |\n",
         number("seeds"),
         number("passed"),
         number("undecided"),

@@ -320,17 +320,8 @@ impl Hunts {
 
 /// Makes `runs` runs from `seed` on, prints their findings, and returns the hunt's JSON summary.
 fn hunt_batch(program: &Path, target: &str, lab: &str, seed: u64, runs: u64) -> Result<Value> {
-    let seed = seed.to_string();
-    let runs = runs.to_string();
-    let arguments = [
-        "--target",
-        target,
-        "--seed",
-        &seed,
-        "--runs",
-        &runs,
-        "--keep-going",
-    ];
+    let seeds = format!("{seed}..{}", seed + runs);
+    let arguments = ["--target", target, "--seeds", &seeds, "--keep-going"];
     let (summary, _) = hunt(program, lab, &arguments, &[])?;
 
     for finding in summary["findings"].as_array().into_iter().flatten() {
@@ -358,10 +349,10 @@ impl Column {
     fn time_to_find(&self, program: &Path, lab: &str, bug: &str, seed: u64) -> Result<Option<f64>> {
         let mut seconds = 0.0;
         let mut runs = 0;
-        let count = self.runs.to_string();
         while seconds < self.limit {
-            let seed = (seed + runs).to_string();
-            let words = ["--bug", bug, "--seed", &seed, "--runs", &count];
+            let first = seed + runs;
+            let seeds = format!("{first}..{}", first + self.runs);
+            let words = ["--bug", bug, "--seeds", &seeds];
             let (hunt, cpu_seconds) =
                 hunt(program, lab, &[&words[..], &["--no-audit"]].concat(), &[])?;
             seconds += match lab {

@@ -26,7 +26,7 @@ use debts::Debts;
 use hunt_facts::HuntFacts;
 use kinds::RunsByKind;
 
-/// The runs of one shard. The fields with a default are absent from the files of older releases.
+/// The runs of one shard.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Account {
     pub(crate) part: Part,
@@ -55,13 +55,9 @@ pub(crate) struct Account {
     /// The runs that `hunt.known` covers, grouped by cause.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) known_causes: Vec<Cause>,
-    /// `None` unless the runs are those of a hunt or a Rust test, of 0.1.7 or later.
+    /// `None` unless the runs are those of a hunt or a Rust test.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) debts: Option<Debts>,
-    /// What earlier releases have in place of `debts`: whether the hunt may use faults, but all its
-    /// runs were planned without any.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) lacks_faults: bool,
     /// The outcomes of the first runs that a hunt makes before its seeds. The failed ones are also
     /// in `causes`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]

@@ -2,9 +2,9 @@
 
 pub(crate) mod controls;
 mod counting;
+mod estimated_kinds;
 mod file;
 mod known;
-mod older_kinds;
 mod owing;
 mod sums;
 
@@ -275,6 +275,7 @@ fn absence(any: Part, before: u64, last: u64) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value as Json;
     use testimony_engine::FaultKind;
     use testimony_engine::hunt::Debt;
 
@@ -377,15 +378,29 @@ mod tests {
 
     #[test]
     fn the_shards_of_an_older_release_keep_their_outcome() {
-        let with_thin = |thin| hunt(&[shard(1, 10, 0), shard(2, 10 - thin, thin)]);
-        assert_eq!(with_thin(4).ruling(), Ruling::Pass);
-        assert_eq!(with_thin(5).ruling(), Ruling::Thin);
-
-        let calm = |part| Account {
-            lacks_faults: true,
-            ..shard(part, 1, 0)
+        // No account here has debts, and those of the `calm` shards say that they had no fault.
+        let ruling = |accounts: &[Account], calm: &[usize]| {
+            let mut file: Json = serde_json::from_str(&hunt(accounts).to_json()).unwrap();
+            for shard in calm {
+                file["shards"][shard]["lacks_faults"] = true.into();
+            }
+            let loaded = Results::from_json(file.to_string().as_bytes()).unwrap();
+            let mut again = Results::from_json(loaded.to_json().as_bytes()).unwrap();
+            assert_eq!(again.accounts, loaded.accounts);
+            again.is_whole = true;
+            again.ruling()
         };
-        assert_eq!(hunt(&[calm(1), shard(2, 0, 0)]).ruling(), Ruling::Owing);
-        assert_eq!(hunt(&[calm(1), shard(2, 1, 0)]).ruling(), Ruling::Pass);
+        let with_thin = |thin| [shard(1, 10, 0), shard(2, 10 - thin, thin)];
+        assert_eq!(ruling(&with_thin(4), &[]), Ruling::Pass);
+        assert_eq!(ruling(&with_thin(5), &[]), Ruling::Thin);
+
+        assert_eq!(
+            ruling(&[shard(1, 1, 0), shard(2, 0, 0)], &[0]),
+            Ruling::Owing
+        );
+        assert_eq!(
+            ruling(&[shard(1, 1, 0), shard(2, 1, 0)], &[0]),
+            Ruling::Pass
+        );
     }
 }

@@ -9,7 +9,7 @@ use testimony_engine::finding::FindingKind;
 use testimony_engine::hunt::{Debt, Length, Served, failover_in};
 use testimony_engine::proof::{FailoverRecord, Unchecked};
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{CodeSample, NodeName, Plan, Recovery, RunSummary};
+use testimony_engine::{CodeSample, NodeName, Plan, RunSummary};
 use testimony_report::{HarmKind, Report, RunFacts, RunOutcome, Violation, counted};
 use testimony_sim::{SimOptions, SimRun, Simulator};
 
@@ -405,6 +405,7 @@ impl RunResult {
         let report = run.report();
         let mut result = RunResult::from_report(id, &report);
         result.load_strikes(run);
+        let ending = report.run.as_ref().and_then(|facts| facts.ending);
 
         RunResult {
             coverage: run.coverage.clone(),
@@ -412,7 +413,8 @@ impl RunResult {
             proofs: Proofs::of(&run.decision),
             has_excused_finding: run.decision.has_excused_finding(),
             served: run.served,
-            has_unlisted_probes: has_unlisted_probes(run.plan(), &report),
+            has_unlisted_probes: ending
+                .is_some_and(|ending| ending.observations.has_unlisted_probes),
             is_interrupted: run.is_interrupted(),
             sample: run.sample(),
             rendered: Some(RenderedRun::render(run)),
@@ -494,23 +496,6 @@ impl RunResult {
         }
         kinds.join(", ")
     }
-}
-
-/// Whether a recorded run probed the nodes although its plan lists every call.
-fn has_unlisted_probes(plan: &Plan, report: &Report<'_>) -> bool {
-    let Some(run) = &report.run else {
-        return false;
-    };
-    if let Some(ending) = run.ending {
-        return ending.observations.has_unlisted_probes;
-    }
-
-    // Old plans of the virtual lab write no `ending.json`. Only an outcome shows their probes.
-    let has_outcome = matches!(
-        run.summary.recovery,
-        Recovery::Recovered { .. } | Recovery::NotRecovered { .. }
-    );
-    has_outcome && plan.script.as_ref().is_some_and(|script| !script.probes)
 }
 
 fn micros(time: Duration) -> u64 {

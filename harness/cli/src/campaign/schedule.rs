@@ -155,6 +155,7 @@ impl fmt::Display for Part {
 }
 
 impl Seeds {
+    #[cfg(test)]
     pub(crate) fn of(range: &Range<u64>, shard: Option<Shard>) -> Self {
         Seeds {
             first: range.start,

@@ -16,7 +16,7 @@ use caller::{Caller, SEED};
 
 /// The options that are left out of the command that repeats one run, because they only select runs
 /// or direct the output.
-const WITH_A_VALUE: [&str; 15] = [
+const WITH_A_VALUE: [&str; 14] = [
     "--color",
     "--earlier",
     "--failure-file",
@@ -27,7 +27,6 @@ const WITH_A_VALUE: [&str; 15] = [
     "--lab",
     "--out",
     "--out-limit",
-    "--runs",
     "--seed",
     "--seeds",
     "--shard",
@@ -62,10 +61,9 @@ pub(crate) enum Variety {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Method {
+    #[default]
     Run,
     Hunt,
-    #[default]
-    Simulate,
 }
 
 /// What a campaign tests.
@@ -78,7 +76,7 @@ pub(crate) struct Subject {
     pub(crate) lab: String,
     /// The further command-line options that all runs have in common.
     pub(crate) with: String,
-    /// A hash of the scenario's text and variables. `simulate` has none.
+    /// A hash of the scenario's text and variables, if the results have recorded one.
     pub(crate) scenario: Option<String>,
 }
 
@@ -87,7 +85,6 @@ impl Method {
         match self {
             Method::Run => "run",
             Method::Hunt => "hunt",
-            Method::Simulate => "simulate",
         }
     }
 }
@@ -119,7 +116,7 @@ impl Subject {
 
     pub(crate) fn variety(&self) -> Variety {
         match self.method {
-            Method::Run | Method::Simulate => Variety::Seeds,
+            Method::Run => Variety::Seeds,
             Method::Hunt => Variety::Drawn,
         }
     }
@@ -131,8 +128,7 @@ impl Subject {
         }
 
         let lab = run.lab.as_ref().unwrap_or(&self.lab);
-        let is_recorded = !run.folder.is_empty();
-        if is_recorded && self.method != Method::Simulate {
+        if !run.folder.is_empty() {
             return replay_command(&run.folder, LabKind::of(lab));
         }
 
@@ -174,8 +170,7 @@ fn options_selecting_run(method: Method, run: &Found, lab: &str) -> String {
     let seed = run.seed;
     let range_of_one = |start: u64| format!("{start}..{}", start.saturating_add(1));
     match method {
-        Method::Simulate => format!("--seeds {}", range_of_one(seed)),
-        Method::Hunt => format!("--lab {lab} --seed {seed} --runs 1"),
+        Method::Hunt => format!("--lab {lab} --seeds {}", range_of_one(seed)),
         Method::Run => match run.interleaving {
             Some(number) => format!("--seed {seed} --interleavings {}", range_of_one(number)),
             None => format!("--lab {lab} --seed {seed}"),

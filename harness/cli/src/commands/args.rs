@@ -35,9 +35,7 @@ pub(crate) use internal::{
 };
 pub(crate) use maelstrom::{MaelstromCommand, MaelstromTest};
 pub(crate) use options::FormatArgs;
-pub(crate) use running::{
-    ClientArguments, ReplayArguments, RunArguments, SharedArguments, SimulateArguments,
-};
+pub(crate) use running::{ClientArguments, ReplayArguments, RunArguments, SharedArguments};
 
 /// Tests replicated systems: clients call a cluster while Testimony injects faults, and a checker
 /// decides whether one order of the operations explains every answer.
@@ -86,9 +84,6 @@ pub(crate) enum Command {
     /// Search for bugs with many different runs, which inject faults at rare events.
     #[command(after_help = examples::HUNT)]
     Hunt(HuntArguments),
-    /// Simulate many seeds in virtual time, and keep the runs that fail.
-    #[command(hide = true, after_help = examples::SIMULATE)]
-    Simulate(SimulateArguments),
     /// Spread run or hunt over a Kubernetes or Slurm cluster, and merge the results.
     #[command(after_help = examples::CAMPAIGN)]
     Campaign(CampaignArguments),
@@ -119,11 +114,8 @@ pub(crate) enum Command {
     /// Pack a run into one file, which every command takes in place of its folder.
     #[command(after_help = examples::PACK)]
     Pack(PackArguments),
-    /// Explain a violation, or show an order that explains every answer.
-    #[command(hide = true, after_help = examples::EXPLAIN)]
-    Explain(ExplainArguments),
-    /// Regenerate a run's report.html and verdict.json from its recording.
-    #[command(hide = true, after_help = examples::REPORT)]
+    /// Judge a recorded run again, and rewrite its report.html and verdict.json.
+    #[command(after_help = examples::REPORT)]
     Report(ReportArguments),
     /// Convert a history between formats.
     #[command(after_help = examples::CONVERT)]
@@ -147,7 +139,7 @@ pub(crate) enum Command {
     /// Print the man page, or write one for each command.
     #[command(after_help = examples::MAN)]
     Man(ManArguments),
-    /// Run one server of a bundled cluster.
+    /// Run one server of a bundled cluster for a lab (internal).
     #[command(hide = true)]
     Node(NodeArguments),
     /// Start a program that dies with its parent (internal).
@@ -191,7 +183,6 @@ impl Command {
             Command::Bisect(args) => (&mut args.run, args.repeating.out.as_path()),
             Command::Keep(args) => (&mut args.run, args.out.as_path()),
             Command::Pack(args) => (&mut args.run, usual),
-            Command::Explain(args) => (&mut args.input, usual),
             Command::Report(args) => (&mut args.run, usual),
             Command::Convert(args) => (&mut args.input, usual),
             _ => return (&mut [], usual),
@@ -208,8 +199,8 @@ impl Command {
             Command::Check(CheckArguments { reading, .. })
             | Command::Shrink(ShrinkArguments { reading, .. })
             | Command::Convert(ConvertArguments { reading, .. }) => reading.reading_file.clone(),
-            Command::Run(args) => args.choice().scenario(),
-            Command::Hunt(args) => args.choice().scenario(),
+            Command::Run(args) => args.chosen_scenario(),
+            Command::Hunt(args) => args.chosen_scenario(),
             _ => None,
         };
         Vec::from_iter(input)
@@ -303,33 +294,16 @@ pub(crate) struct ShrinkArguments {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct ExplainArguments {
-    /// A run's folder, or a history.
-    pub(crate) input: PathBuf,
-    /// Check only the operations on this key.
-    #[arg(long)]
-    pub(crate) key: Option<String>,
-    /// Also show what each pass of the shrinker tried, and why each operation stays.
-    #[arg(long)]
-    pub(crate) shrinking: bool,
-    /// Print one JSON object, as `check --json` and `run --json` do.
-    #[arg(long)]
-    pub(crate) json: bool,
-    #[command(flatten)]
-    pub(crate) reading: Reading,
-    #[command(flatten)]
-    pub(crate) limits: Limits,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct ReportArguments {
-    /// A run's folder.
+    /// A run's folder, or its pack.
     pub(crate) run: PathBuf,
     /// Open the report in a browser.
     #[arg(long)]
     pub(crate) open: bool,
     #[command(flatten)]
     pub(crate) limits: Limits,
+    #[command(flatten)]
+    pub(crate) format: FormatArgs,
 }
 
 #[derive(Debug, Args)]
@@ -437,7 +411,7 @@ mod tests {
             12
         );
         assert!(
-            rest.starts_with("campaign, ") && !help.contains("simulate"),
+            rest.starts_with("campaign, ") && rest.contains(" report, "),
             "{help}"
         );
     }

@@ -11,4 +11,3 @@ pub(crate) mod replay;
 pub(crate) mod report;
 pub(crate) mod run;
 pub(crate) mod shrink_run;
-pub(crate) mod simulate;

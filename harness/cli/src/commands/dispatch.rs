@@ -30,9 +30,9 @@ use crate::commands::args::ReplayArguments;
 use crate::commands::args::RunArguments;
 use crate::commands::campaigns::{merge, shard, submit};
 use crate::commands::clusters::namespaces;
-use crate::commands::clusters::{client, dry_run, hunt, node, replay, report, run, simulate};
+use crate::commands::clusters::{client, dry_run, hunt, node, replay, report, run};
 use crate::commands::fixing::{self, bisect, confirm, keep};
-use crate::commands::histories::{check, convert, explain, follow, shrink};
+use crate::commands::histories::{check, convert, follow, shrink};
 use crate::commands::terminal::{Diagnostics, error_object};
 use crate::commands::{doctor, init, maelstrom, manual, targets};
 use crate::files::disk::output;
@@ -199,7 +199,6 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
     match command {
         Command::Run(arguments) if arguments.dry_run => dry_run::run(arguments),
         Command::Run(arguments) => run::run(arguments),
-        Command::Simulate(arguments) => simulate::run(arguments),
         Command::Maelstrom(MaelstromCommand::Test(arguments)) => maelstrom::test(arguments),
         Command::Campaign(arguments) => submit::run(arguments),
         Command::Merge(arguments) => merge::run(arguments),
@@ -211,7 +210,6 @@ fn carry_out(command: &Command) -> Result<RunOutcome, Failure> {
         Command::Bisect(arguments) => bisect::run(arguments),
         Command::Keep(arguments) => keep::run(arguments),
         Command::Pack(arguments) => fixing::pack::run(arguments),
-        Command::Explain(arguments) => explain::run(arguments),
         Command::Report(arguments) => report::run(arguments),
         Command::Convert(arguments) => convert::run(arguments),
         Command::Targets(arguments) => targets::run(arguments),

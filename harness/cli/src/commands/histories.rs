@@ -3,6 +3,5 @@
 pub(crate) mod check;
 pub(crate) mod convert;
 mod elle;
-pub(crate) mod explain;
 pub(crate) mod follow;
 pub(crate) mod shrink;

@@ -177,15 +177,6 @@ const PARTS: &[(&str, &[Page])] = &[
     ),
 ];
 
-/// The names that pages had in earlier releases, and their names now.
-const ALIASES: &[(&str, &str)] = &[
-    ("appendix", "findings"),
-    ("consistency", "promises"),
-    ("exit-codes", "commands"),
-    ("rabbitmq-boot-hang", "known-bugs"),
-    ("workload-rules", "workloads"),
-];
-
 #[derive(Serialize)]
 struct DocumentJson<'a> {
     /// The page, the list of pages or the script. It is empty if `man --out` wrote files instead.
@@ -207,9 +198,7 @@ pub(crate) fn page(arguments: &ManualArguments) -> Result<RunOutcome, Failure> {
     let Some(typed) = &arguments.page else {
         return print(arguments.format, &contents());
     };
-    let alias = ALIASES.iter().find(|(old, _)| *old == stem(typed));
-    let name = alias.map_or(stem(typed), |(_, new)| new);
-    if let Some((_, text)) = all_pages().find(|(path, _)| stem(path) == name) {
+    if let Some((_, text)) = all_pages().find(|(path, _)| stem(path) == stem(typed)) {
         return print(arguments.format, text);
     }
 
@@ -251,8 +240,7 @@ fn line_of_contents(page: &Page) -> String {
     format!("  {:18} {}", stem(path), title.trim_start_matches("# "))
 }
 
-/// The name of a page: `etcd` for `targets/systems/docs/etcd.md#errors`. The folder is
-/// ignored, so a path from an earlier release still finds its page.
+/// The name of a page: `etcd` for `targets/systems/docs/etcd.md#errors`.
 fn stem(link: &str) -> &str {
     let file = link.rsplit('/').next().unwrap_or(link);
     file.split(['.', '#']).next().unwrap_or(file)

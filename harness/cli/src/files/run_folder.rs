@@ -5,6 +5,7 @@ pub(crate) mod model;
 pub(crate) mod private;
 #[cfg(feature = "cli")]
 pub(crate) mod project;
+mod summary;
 
 use std::ffi::OsString;
 use std::fs;
@@ -13,22 +14,17 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
-use serde::{Deserialize, Serialize};
-use testimony_engine::Recovery;
 use testimony_engine::finding::Finding;
 use testimony_engine::power::{FailedRestart, Outage, RuleEffect};
-use testimony_engine::proof::{BreakOff, EndRecord};
+use testimony_engine::proof::EndRecord;
 use testimony_engine::trigger::StrikeLog;
-use testimony_engine::{
-    DeclaredExit, InjectionRecord, Moment, NodeName, Plan, RunSummary, StatusSample, ThreadHold,
-};
-use testimony_report::StoppedEarly;
-use testimony_sim::{self as sim, Costs};
+use testimony_engine::{DeclaredExit, InjectionRecord, Moment, Plan, StatusSample, ThreadHold};
 
 use crate::files::disk::{self, write_to};
 use crate::shell::console;
 use crate::shell::failure::stored::StoredFailure;
 use crate::shell::failure::{Failure, placed};
+pub(crate) use summary::{RunEnd, Unsaved};
 
 /// The report in a run's folder.
 pub(crate) const PAGE: &str = "report.html";
@@ -52,93 +48,6 @@ const TIME: &str = "%Y%m%dT%H%M%SZ";
 #[derive(Clone, Debug)]
 pub(crate) struct RunFolder {
     path: PathBuf,
-}
-
-/// What the harness knows of a run that is over, kept in `summary.json`.
-#[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct RunEnd {
-    /// The run's counts, and whether it came to its end.
-    pub(crate) summary: RunSummary,
-    /// The findings about the run's nodes. They have a file of their own, which a real lab writes
-    /// while the run goes on.
-    #[serde(skip)]
-    pub(crate) findings: Vec<Finding>,
-    /// Further reasons why the run cannot count as a test. Releases before 0.1.2 stored node
-    /// crashes in this field.
-    #[serde(rename = "deaths")]
-    pub(crate) why_broken: Vec<String>,
-    /// The kind of reason that `why_broken` gives, if it is known.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) broke_off: Option<BreakOff>,
-    /// What the lab observed at the end of the run. It has its own file, and is not in
-    /// `summary.json`.
-    #[serde(skip)]
-    pub(crate) ending: Option<EndRecord>,
-    /// The violation at which the run was stopped early.
-    #[serde(default)]
-    pub(crate) stopped_early: Option<StoppedEarly>,
-    /// The invariant across nodes that a simulation found violated.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) breach: Option<sim::Finding>,
-    /// The messages, elections and latencies that a simulation counted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) costs: Option<Costs>,
-    /// Whether a simulation ended with unresponsive nodes that were not reported as a finding.
-    /// Without this flag it would look like a run from before 0.1.2, where such nodes imply one.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) silence_is_excused: bool,
-    /// The node that used up the real time of a run in the virtual lab.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) spinning: Option<NodeName>,
-    /// The working directory of the original run, to which the plan's relative paths refer.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) called_in: Option<String>,
-    /// The lack of space or descriptors that ended a run of real programs.
-    #[serde(skip)]
-    pub(crate) shortage: Option<String>,
-    /// What a simulation has recorded, if that could not be written to its folder.
-    #[serde(skip)]
-    pub(crate) unsaved: Option<Unsaved>,
-}
-
-/// The parts of a recording that decide its verdict.
-#[derive(Debug)]
-pub(crate) struct Unsaved {
-    pub(crate) history: Vec<u8>,
-    pub(crate) injections: Vec<InjectionRecord>,
-}
-
-impl RunEnd {
-    /// The findings of a simulated run from before 0.1.2, which stored no list of them.
-    fn findings_of_older_simulation(&self, plan: &Plan) -> Vec<Finding> {
-        if self.silence_is_excused {
-            return Vec::new();
-        }
-        let mut findings = Vec::new();
-        if let Some(breach) = &self.breach {
-            findings.push(Finding::of_invariant(
-                breach.time,
-                &breach.invariant,
-                &breach.seen,
-            ));
-        }
-        if let Recovery::NotRecovered { silent } = &self.summary.recovery
-            && let Some(costs) = &self.costs
-            && plan.keys.findings.stall
-        {
-            let silent = silent.iter().map(|name| NodeName::new(name)).collect();
-            findings.push(Finding::of_silence(costs.length, silent, plan.recovery));
-        }
-        findings
-    }
-
-    /// The content of a `summary.json` without the user's working directory, for a pack. `None` if
-    /// it names no such directory.
-    pub(crate) fn without_working_directory(file: &Path) -> Option<Vec<u8>> {
-        let mut end: RunEnd = serde_json::from_slice(&fs::read(file).ok()?).ok()?;
-        end.called_in.take()?;
-        serde_json::to_vec_pretty(&end).ok()
-    }
 }
 
 /// The contents of a run's folder, except for the history.
@@ -298,7 +207,7 @@ impl RunFolder {
         self.plan_in("plan.toml")
     }
 
-    /// The plan from before shrinking. `None` if the run is not shrunk, or older than 0.1.6.
+    /// The plan from before shrinking. `None` if the folder has none.
     pub(crate) fn unshrunk_plan(&self) -> Result<Option<Plan>, Failure> {
         if !self.file(UNSHRUNK).exists() {
             return Ok(None);
@@ -335,11 +244,7 @@ impl RunFolder {
     fn read_artifacts(&self, summary: Option<RunEnd>) -> anyhow::Result<RunArtifacts> {
         let mut run_end = self.read_complete_run_end(summary)?;
         let plan = self.plan()?;
-
-        // A simulation from before 0.1.2 stored no findings, so derive them from its summary.
-        if run_end.findings.is_empty() {
-            run_end.findings = run_end.findings_of_older_simulation(&plan);
-        }
+        run_end.convert_older_forms(&plan);
 
         Ok(RunArtifacts {
             plan,
@@ -415,7 +320,7 @@ impl RunFolder {
     }
 
     pub(crate) fn findings(&self) -> anyhow::Result<Vec<Finding>> {
-        self.read_json_lines(Finding::FILE, |line| serde_json::from_slice(line))
+        self.read_json_lines(Finding::FILE, Finding::from_line)
     }
 
     /// Whether the run failed only by a finding such as a crash, in a lab that can run its plan

@@ -50,7 +50,7 @@ pub(crate) struct DecidedRun {
     artifacts: RunArtifacts,
     has_page: bool,
     recap: Vec<recap::Step>,
-    /// The nodes' log files. Runs of older releases may have none.
+    /// The nodes' log files.
     logs: Vec<LogFile>,
     linked_files: Vec<&'static str>,
     stretch: Option<Stretch>,

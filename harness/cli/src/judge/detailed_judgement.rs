@@ -1,17 +1,15 @@
 //! The result of judging a history, for any property.
 
 use testimony_checker::transactions::Assessment;
-use testimony_checker::{Decision, Exhausted, Judgement, Reason, ShrinkLog, Verdict};
+use testimony_checker::{Decision, Exhausted, Judgement, Preface, Reason, Verdict};
 use testimony_report::Detail;
 
-use crate::judge::simplest_key::{CheckedKeys, Preface};
+use crate::judge::simplest_key::CheckedKeys;
 
 /// A judgement, with further details for the report and the time that it took.
 pub(crate) struct DetailedJudgement {
     pub(crate) judgement: Judgement,
     pub(crate) detail: Detail,
-    /// How the counterexample was shrunk, if the user asked.
-    pub(crate) shrink_log: Option<ShrinkLog>,
     pub(super) preface: Preface,
     pub(super) keys: CheckedKeys,
     /// The time from the parsed history to the verdict.
@@ -25,7 +23,6 @@ impl DetailedJudgement {
         DetailedJudgement {
             judgement,
             detail: Detail::default(),
-            shrink_log: None,
             preface: Preface::default(),
             keys: CheckedKeys::default(),
             check_seconds,
@@ -33,19 +30,11 @@ impl DetailedJudgement {
         }
     }
 
-    /// Shrinks the counterexample, with a log only on request: the log costs further checks.
-    pub(super) fn conclude(decision: Decision<'_>, logs: bool, check_seconds: f64) -> Self {
-        let (judgement, log) = if logs {
-            decision.conclude_with_log()
-        } else {
-            decision.conclude_with_brief_log()
-        };
+    /// Prepares the evidence of a decision: its witness, or its shrunk counterexample.
+    pub(super) fn conclude(decision: Decision<'_>, check_seconds: f64) -> Self {
+        let (judgement, preface) = decision.conclude_with_preface();
         DetailedJudgement {
-            preface: Preface {
-                exists: log.has_preface,
-                dropped_anchor: log.dropped_anchor,
-            },
-            shrink_log: logs.then_some(log),
+            preface,
             ..DetailedJudgement::new(judgement, check_seconds)
         }
     }
@@ -53,7 +42,6 @@ impl DetailedJudgement {
     /// Makes the verdict undecided, and forgets all that rested on it.
     pub(super) fn withdraw(&mut self, why: Exhausted) {
         self.judgement.verdict = Verdict::Undecided(why);
-        self.shrink_log = None;
         if let Some(levels) = std::mem::take(&mut self.detail).levels {
             self.detail.levels.insert(Assessment::default()).asked = levels.asked;
         }

@@ -1,13 +1,12 @@
 //! Chooses the counterexample to show where several keys are illegal: the smallest of those that a
 //! plain sentence explains.
 
-use testimony_checker::{Budget, Counterexample, ShrinkLog, Verdict, decide_compact};
+use testimony_checker::{Budget, Counterexample, Preface, Verdict, decide_compact};
 use testimony_history::{CompactHistory, Value};
 use testimony_report::{Detail, counted};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::keys::{KEYS_MAX, listed};
-use crate::judge::detailed_judgement::DetailedJudgement;
 
 /// The most operations of other keys that are checked. The verdict is known already, so the
 /// comparison is bounded even without a time limit.
@@ -44,30 +43,20 @@ pub(crate) struct CheckedKeys {
     unchecked: usize,
 }
 
-/// The words with which a headline may begin: "after" an operation that stands for all before it.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Preface {
-    pub(super) exists: bool,
-    /// The index of that operation, if the counterexample does not have it.
-    pub(super) dropped_anchor: Option<u64>,
-}
-
 /// The counterexample of another key.
 struct KeyViolation {
     counterexample: Counterexample,
     preface: Preface,
-    shrink_log: Option<ShrinkLog>,
 }
 
 impl CheckedKeys {
     /// Picks the counterexample that is easiest to read when several keys violate consistency.
     ///
     /// `best` starts as the first one found. If another key has a better one, that replaces `best`
-    /// with its `preface` and its `shrink_log`. Returns a summary of the keys that were checked.
+    /// with its `preface`. Returns a summary of the keys that were checked.
     pub(crate) fn choose_simplest(
         best: &mut Counterexample,
         preface: &mut Preface,
-        shrink_log: &mut Option<ShrinkLog>,
         file: &HistoryFile,
         test_certainty: CertaintyTest,
         full_budget: &Budget,
@@ -75,8 +64,7 @@ impl CheckedKeys {
         // Spend little on the other keys, because the verdict is already known.
         let budget = reduced_budget(full_budget);
         let mut summary = CheckedKeys::default();
-        let records_shrink_steps = shrink_log.is_some();
-        let candidates = summary.check_other_keys(best, file, &budget, records_shrink_steps);
+        let candidates = summary.check_other_keys(best, file, &budget);
         if candidates.is_empty() {
             return summary;
         }
@@ -95,7 +83,6 @@ impl CheckedKeys {
             if rank.is_better_than(&best_rank) {
                 *best = candidate.counterexample;
                 *preface = candidate.preface;
-                *shrink_log = candidate.shrink_log;
                 best_rank = rank;
             }
         }
@@ -114,15 +101,11 @@ impl CheckedKeys {
 
     /// After a violation was found on one key, checks the remaining keys for linearizability and
     /// returns their counterexamples. Keys that get no verdict are counted in `self.unchecked`.
-    ///
-    /// Each counterexample is shrunk to few operations, with a log of that if
-    /// `records_shrink_steps` is set.
     fn check_other_keys(
         &mut self,
         known_violation: &Counterexample,
         file: &HistoryFile,
         budget: &Budget,
-        records_shrink_steps: bool,
     ) -> Vec<KeyViolation> {
         let mut violations = Vec::new();
         let mut operations_left = OPERATIONS_MAX;
@@ -141,19 +124,14 @@ impl CheckedKeys {
             operations_left -= operations.len();
 
             let key_history = CompactHistory::of(file.model(), &file.history.select(&operations));
-            let result = check_key(
-                &key_history,
-                file.initial.as_ref(),
-                budget,
-                records_shrink_steps,
-            );
-            match result.judgement.verdict {
+            let decision = decide_compact(file.initial.as_ref(), &key_history, budget);
+            let (judgement, preface) = decision.conclude_with_preface();
+            match judgement.verdict {
                 Verdict::Linearizable(_) => {}
                 Verdict::Undecided(_) => self.unchecked += 1,
                 Verdict::Illegal(counterexample) => violations.push(KeyViolation {
                     counterexample: *counterexample,
-                    preface: result.preface,
-                    shrink_log: result.shrink_log,
+                    preface,
                 }),
             }
         }
@@ -182,18 +160,6 @@ impl CheckedKeys {
         }
         shown.explanation.sentences.push(sentence);
     }
-}
-
-/// Checks the history of one key for linearizability, without timing the check.
-fn check_key(
-    history: &CompactHistory,
-    initial: Option<&Value>,
-    budget: &Budget,
-    keeps_log: bool,
-) -> DetailedJudgement {
-    let decision = decide_compact(initial, history, budget);
-    let check_seconds = 0.0;
-    DetailedJudgement::conclude(decision, keeps_log, check_seconds)
 }
 
 /// Cuts a budget down to one thread and few steps.

@@ -39,8 +39,6 @@ pub(crate) struct Limits {
     pub(crate) memory_limit: Option<u64>,
     pub(crate) step_limit: Option<u64>,
     pub(crate) threads: Option<usize>,
-    /// Whether the checker also spends time on a log of its shrinking.
-    pub(crate) logs_shrinking: bool,
     /// Whether the checker spends no time on evidence and details.
     pub(crate) verdict_only: bool,
     /// Whether a violation gets its counterexample, but no count of stale answers.

@@ -73,10 +73,13 @@ fn one_failing_run_gives_a_rate_unless_the_hunt_stopped_at_it() {
     let folder = tempfile::tempdir().unwrap();
     let here = folder.path();
     let cases = [
-        ("--runs 1 --keep-going", "1 of 2 runs showed it"),
-        ("--runs 40 --jobs 1", "1 run showed it, which gives no rate"),
+        ("--seeds 1 --keep-going", "1 of 2 runs showed it"),
+        (
+            "--seeds 40 --jobs 1",
+            "1 run showed it, which gives no rate",
+        ),
     ];
-    let hunt = "hunt --lab sim --bug torn-cas --nodes 3 --seed 0 --no-shrink";
+    let hunt = "hunt --lab sim --bug torn-cas --nodes 3 --no-shrink";
     for (options, words) in cases {
         typed(here, &format!("{hunt} {options}")).exits_with(1);
         let page = text_of(here, "runs/index.html");
@@ -95,7 +98,7 @@ fn a_hunt_with_a_missing_or_killed_shard_is_no_pass() {
     );
     for index in ["1", "2"] {
         let mut shard = command(here);
-        shard.args(["hunt", "--runs", "4", "--shard", "auto", "--json"]);
+        shard.args(["hunt", "--seeds", "4", "--shard", "auto", "--json"]);
         shard.envs([("CI_NODE_INDEX", index), ("CI_NODE_TOTAL", "2")]);
         let answer = Answer::of(shard.output().unwrap()).exits_with(0);
         file(here, &format!("{index}.json"), answer.stdout);

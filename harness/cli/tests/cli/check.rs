@@ -208,7 +208,7 @@ fn a_packed_history_is_read_like_any_other() {
     let packed = std::fs::read(folder.path().join("h.jsonl.zst")).unwrap();
     assert!(packed.starts_with(&[0x28, 0xb5, 0x2f, 0xfd]));
     testimony(folder.path(), &["check", "h.jsonl.zst"]).exits_with(1);
-    testimony(folder.path(), &["explain", "h.jsonl.zst"]).exits_with(1);
+    testimony(folder.path(), &["shrink", "h.jsonl.zst"]).exits_with(1);
     let back = ["convert", "--to", "edn", "h.jsonl.zst", "h.zst"];
     testimony(folder.path(), &back).exits_with(0);
     testimony(folder.path(), &["check", "--model", "register", "h.zst"]).exits_with(1);

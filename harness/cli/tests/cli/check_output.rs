@@ -50,7 +50,7 @@ fn the_easiest_key_is_told_and_the_others_are_named() {
         text_of(folder, "a.html").contains("write a=33"),
         "with what else was done to it"
     );
-    typed(folder, "explain h --key b")
+    typed(folder, "check h --key b")
         .exits_with(0)
         .says(&["key \"b\" of h is linearizable"]);
     typed(folder, "check h --key d")
@@ -81,15 +81,13 @@ fn a_foreign_file_names_only_keys_that_no_reading_excuses() {
         "h.csv",
         format!("client,op,key,value,output,start,end,ok\n{rows}"),
     );
-    for command in ["check", "explain"] {
-        let said = typed(folder, &format!("{command} h.csv --verbose")).exits_with(1);
-        let other = if said.stdout.contains("on key a") {
-            "d"
-        } else {
-            "a"
-        };
-        said.says(&[&format!("Also not linearizable: \"{other}\" (")]);
-    }
+    let said = typed(folder, "check h.csv --verbose").exits_with(1);
+    let other = if said.stdout.contains("on key a") {
+        "d"
+    } else {
+        "a"
+    };
+    said.says(&[&format!("Also not linearizable: \"{other}\" (")]);
     typed(folder, "check h.csv --key c").exits_with(3);
 }
 
@@ -146,42 +144,6 @@ fn progress_faults_and_colour_are_shown_as_asked_for() {
     typed(folder.path(), "run runs/latest")
         .exits_with(2)
         .complains(&["testimony replay"]);
-}
-
-#[test]
-fn the_log_of_the_shrinker_is_about_the_key_that_is_told() {
-    let folder = tempfile::tempdir().unwrap();
-    let folder = folder.path();
-    file(folder, "h", history(&three_keys(), None));
-    let plain = typed(folder, "explain h").exits_with(1).stdout;
-    assert!(!plain.contains("accepted"), "{plain}");
-    typed(folder, "explain h --shrinking")
-        .exits_with(1)
-        .says(&["on key c", "tried accepted refused undecided"]);
-    typed(folder, "explain h --shrinking --key b")
-        .exits_with(0)
-        .says(&["no counterexample"]);
-
-    let object = |options: &str| -> Value {
-        let answer = typed(folder, &format!("explain h --json {options}"));
-        serde_json::from_str(&answer.stdout).unwrap()
-    };
-    let told = object("--shrinking");
-    assert_eq!(told["key"], "c");
-    assert_eq!(told["shrinking"]["kept"][0]["operation"], 12, "{told}");
-    let other = object("--shrinking --key a");
-    let passes = other["shrinking"]["passes"].as_array().unwrap();
-    assert!(
-        passes.iter().any(|pass| pass["tried"].as_u64() > Some(0)),
-        "{other}"
-    );
-    let unasked = object("--key a");
-    assert_eq!(unasked["counterexample"], other["counterexample"]);
-    assert_eq!(unasked.get("shrinking"), None);
-    assert_eq!(
-        object("--shrinking --key b").get("shrinking"),
-        Some(&Value::Null)
-    );
 }
 
 /// Checks calls that follow each other, with an event every millisecond from `start` on. Each is

@@ -111,8 +111,8 @@ fn a_hunt_below_its_floor_or_its_minimums_is_undecided() {
         .says(&["1 judged seed, and a pass needs 10", "that takes --for"]);
     typed(at, "merge runs/results.json --out merged").exits_with(3);
     hunt("runs = 1", "--for 1ms").exits_with(0);
-    hunt("faults = 1, fault_kinds = 1", "--runs 1").exits_with(0);
-    hunt("elections = 500", "--runs 1")
+    hunt("faults = 1, fault_kinds = 1", "--seeds 1").exits_with(0);
+    hunt("elections = 500", "--seeds 1")
         .exits_with(3)
         .says(&["a pass needs 500: give it more seeds"]);
 }

@@ -406,7 +406,7 @@ mod slow {
             run_with(
                 folder.path(),
                 &[CLIENTS, &check, more],
-                "hunt --runs 1 --nemesis jam",
+                "hunt --seeds 1 --nemesis jam",
             )
             .exits_with(code)
             .says(&["never met \"$(odd) <b>\""]);

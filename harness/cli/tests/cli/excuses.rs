@@ -32,7 +32,7 @@ fn a_run_passes_without_the_excused_losses_and_still_finds_others() {
             "after the first fault to judge",
         ]);
     assert!(!at.join("runs/latest/witness.jsonl").exists());
-    typed(at, "hunt --runs 3")
+    typed(at, "hunt --seeds 3")
         .exits_with(0)
         .says(&["had a symptom that the scenario excuses"]);
     let cuts = "nemesis = { kinds = ['kill-all', 'isolate-leader'], gap = '2s', swarm = false }";

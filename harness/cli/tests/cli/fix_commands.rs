@@ -71,9 +71,8 @@ fn a_pack_stands_for_its_run_in_another_folder() {
     let at = here.path();
     let pack = fs::read(there.path().join("red")).expect("a pack");
     file(at, "red", &pack);
-    for command in ["explain", "report"] {
-        testimony(at, &[command, "red"]).exits_with(1);
-    }
+    let judged = typed(at, "report red --json").exits_with(1);
+    judged.says(&[r#""outcome":"violation""#]);
     for (command, next) in [("check", "replay"), ("replay", "shrink")] {
         let answer = testimony(at, &[command, "red"]).exits_with(1);
         answer.says(&[&format!("next: testimony {next} runs/")]);
@@ -190,8 +189,8 @@ script.calls = [
         let answer = typed(at, line).exits_with(3);
         let json: Value = serde_json::from_str(&answer.stdout).expect("JSON");
         let kept = json["path"].as_str().expect("the folder of a run");
-        let explained = testimony(at, &["explain", kept]).exits_with(1);
-        explained.says(&["exit code 3"]);
+        let judged = testimony(at, &["report", kept, "--verbose"]).exits_with(1);
+        judged.says(&["exit code 3"]);
     }
 
     /// Commits all files of the folder, after the server got this text.
@@ -313,7 +312,7 @@ script.calls = [
         assert!(plan.matches("[[script.calls]]").count() < 20, "{plan}");
         // One node has no stale replica, so only the regression can be red.
         let calm = "--lab sim --bug local-reads --nodes 1 --time 1s --nemesis none";
-        for command in ["run", "hunt --runs 1 --no-shrink"] {
+        for command in ["run", "hunt --seeds 1 --no-shrink"] {
             let red = typed(at, &format!("{command} {calm}")).exits_with(1);
             red.complains(&["is red again"]);
         }

@@ -19,7 +19,7 @@ fn a_hunt_whose_server_never_starts_names_the_cause_and_blames_no_lab() {
         system.http.read = { path = '/{key}', value = 'body', ok = 200 }\n\
         system.http.write = { method = 'PUT', path = '/{key}?{value}', ok = 200 }";
     file(folder.path(), "scenario.toml", scenario);
-    typed(folder.path(), "hunt --runs 1").exits_with(4);
+    typed(folder.path(), "hunt --seeds 1").exits_with(4);
 
     let results = json(&text_of(folder.path(), "runs/results.json"));
     assert!(results["what"].as_str().unwrap().contains("no licence"));
@@ -30,7 +30,7 @@ fn a_hunt_whose_server_never_starts_names_the_cause_and_blames_no_lab() {
 fn a_hunt_of_a_correct_protocol_passes_and_says_what_it_covered() {
     let folder = tempfile::tempdir().unwrap();
     file(folder.path(), "scenario.toml", BRIEF);
-    typed(folder.path(), "hunt --seed 0 --runs 8 --verbose")
+    typed(folder.path(), "hunt --seeds 8 --verbose")
         .exits_with(0)
         .says(&[
             "PASS hunt of raft in the sim lab",
@@ -99,10 +99,9 @@ fn a_hunt_that_keeps_going_groups_its_findings_and_varies_declared_settings() {
     let folder = tempfile::tempdir().unwrap();
     let choices = "[hunt]\nfailover = '250ms'\nsettings.lease-reads = ['maybe']";
     file(folder.path(), "odd.toml", format!("{BRIEF}{choices}"));
-    let odd = typed(folder.path(), "hunt odd.toml --seed 0 --runs 8").exits_with(4);
+    let odd = typed(folder.path(), "hunt odd.toml --seeds 8").exits_with(4);
     odd.says(&["lease-reads", "no pass"]);
-    let line =
-        "hunt --target broadcast --time 3s --seed 0 --runs 4 --keep-going --no-shrink --json";
+    let line = "hunt --target broadcast --time 3s --seeds 4 --keep-going --no-shrink --json";
     let hunt = json(&typed(folder.path(), line).exits_with(1).stdout);
     let seeds = hunt["findings"][0]["seeds"].as_array().unwrap();
     assert!(hunt["runs"] == 4 && seeds.len() > 1, "{hunt}");
@@ -206,8 +205,8 @@ mod slow {
         let here = folder.path();
         // With the failover given, the first run is one of strikes alone.
         file(here, "s.toml", format!("{BRIEF}hunt.failover = '250ms'"));
-        let line = "hunt s.toml --bug paxos-own-value --target multi-paxos --no-audit --seed 0 \
-                    --runs 40 --jobs 1 --json";
+        let line = "hunt s.toml --bug paxos-own-value --target multi-paxos --no-audit \
+                    --seeds 40 --jobs 1 --json";
         let hunt = json(&typed(here, line).exits_with(1).stdout);
         assert_eq!(
             (&hunt["lab"], &hunt["violations"]),

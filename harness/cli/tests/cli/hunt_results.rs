@@ -194,17 +194,13 @@ fn a_hunt_goes_on_to_longer_runs_and_those_do_not_refute_a_finding_of_short_ones
         .exits_with(1)
         .says(&["never ran a run of medium duration, a run of long duration"]);
 
-    let next = typed(
-        at,
-        "hunt --seed 4000 --runs 1 --set CACHE=off --earlier red",
-    )
-    .exits_with(0);
-    next.says(&[
-        "from seed 4020",
-        "0 runs passed since",
-        "it had no short runs",
-    ]);
-    for exact in ["--seeds 4000..4001", "--seed 4000 --runs 2 --shard 1/2"] {
+    let goes_on = "hunt --seed 4000 --for 1h --jobs 1 --set CACHE=on --no-shrink --earlier red";
+    typed(at, goes_on).exits_with(1).says(&["from seed 4020"]);
+
+    typed(at, "hunt --seeds 4020..4021 --set CACHE=off --earlier red")
+        .exits_with(0)
+        .says(&["0 runs passed since", "it had no short runs"]);
+    for exact in ["--seeds 4000..4001", "--seeds 4000..4002 --shard 1/2"] {
         let next = typed(at, &format!("hunt {exact} --set CACHE=off --earlier red"));
         next.says(&["from seed 4000", "1 run passed since"]);
     }

@@ -160,8 +160,8 @@ const OPTIONS: &str = r#"
     --interleavings 0..2 --lab sim |"#;
 
 /// The options that are about the runs and their output, and not about a plan.
-const OTHERS: &str = "--seed --seeds --runs --for --shard --jobs --keep-going --to-the-end --dry-run \
-    --no-shrink --no-regressions --out --out-limit --keep --keep-data --open --junit --json \
+const OTHERS: &str = "--seed --seeds --for --shard --jobs --keep-going --to-the-end --dry-run \
+    --no-shrink --no-regressions --out --out-limit --keep-data --open --junit --json \
     --earlier --color --quiet --verbose --help --time-limit --memory-limit --step-limit \
     --threads";
 
@@ -175,11 +175,7 @@ fn every_option_of_every_command_reaches_the_plan_or_is_refused() {
         "s.toml",
         format!("{scenario}\nvariables.A = 1\nhunt.failover = '300ms'"),
     );
-    let commands = [
-        "run --seed 1",
-        "simulate --seeds 1..2",
-        "hunt --seed 1 --runs 4 --no-shrink",
-    ];
+    let commands = ["run --seed 1", "hunt --seeds 1..5 --no-shrink"];
     for command in commands {
         let help = typed(at, &format!("{command} --help")).stdout;
         let firsts = help

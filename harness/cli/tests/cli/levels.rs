@@ -215,11 +215,9 @@ fn a_contradiction_is_a_file_that_every_command_reads() {
         assert!(page.contains("<svg") && page.contains(name) && !page.contains("<x>"));
         assert!(text_of(folder.path(), "j").contains(name));
         run("shrink e/counterexample.jsonl -o again");
-        run("explain again").says(&[name]);
+        run("check again --verbose").says(&[name]);
     }
-    typed(folder_with(jsonl(SKEW)).path(), "explain h --level si")
-        .exits_with(0)
-        .says(&["p1 starts", "p1 commits"]);
+    typed(folder_with(jsonl(SKEW)).path(), "check h --level si").exits_with(0);
 }
 
 #[test]

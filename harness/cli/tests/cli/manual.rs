@@ -79,41 +79,12 @@ fn a_word_that_names_no_page_lists_the_pages_that_have_it() {
     assert!(!found.stdout.contains("  install "), "{}", found.stdout);
 }
 
-/// Every page of the releases 0.1.0 to 0.1.6.
-const RELEASED: &str = "\
-    add-a-fault add-a-lab add-a-model add-a-system add-a-workload algorithms appendix \
-    async-protocol audit benchmarks bugs building campaigns checker ci clients clusters commands \
-    compose compose-rules concepts consistency convergence costs etcd etcd-failed-write \
-    etcd-snapshot-rename exit-codes explorer extend-a-hunt external faults findings fixing \
-    fixing-rules glossary histories history-format http hunt hunt-results hunting install \
-    isolation-levels json known-bugs labs libraft-failed-append library-hunts limits maelstrom \
-    maelstrom-results nats nats-refused-publish netns nightly omnipaxos-delta-snapshot \
-    omnipaxos-lagging-replica omnipaxos-repeated-delta omnipaxos-withdrawn-promise openraft \
-    openraft-commit-without-quorum openraft-deaf-leader openraft-forgotten-lease other-tools \
-    postgres postgres-commit-race power-loss program-protocols promises properties protocols \
-    pysyncobj-journal-cleared pysyncobj-snapshot-commit rabbitmq-boot-hang \
-    raft-io-changes-of-members raft-io-stale-read raft-io-stalls recording redis report results \
-    runs scenario-keys services simulation staleness streams substitution systems \
-    tikv-raft-batch-append tikv-raft-doubled-read tikv-raft-ignored-terms timing transactions \
-    triggers tutorial tutorial-2 virtual virtual-results virtual-rules watches whose-bug \
-    workload-rules workloads your-faults your-model your-protocol your-system your-test \
-    your-workload zookeeper zookeeper-accepted-epoch";
-
-#[cfg(slow_tests)]
 #[test]
-fn the_names_of_pages_in_earlier_releases_still_work() {
+fn a_link_to_a_page_names_it() {
     let folder = tempfile::tempdir().unwrap();
-    let old_paths = [
-        "systems/etcd",
-        "docs/ci.md",
-        "guides/hunt",
-        "concepts/labs",
-        "results/systems/etcd",
-        "findings/rabbitmq-boot-hang",
-        "docs/internals/building.md",
-    ];
-    for name in RELEASED.split(' ').chain(old_paths) {
-        testimony(folder.path(), &["manual", name]).exits_with(0);
+    for link in ["ci", "guides/ci", "docs/guides/ci.md#gitlab"] {
+        let page = testimony(folder.path(), &["manual", link]).exits_with(0);
+        assert!(page.stdout.starts_with("# "), "{link}: {}", page.stdout);
     }
 }
 

@@ -41,9 +41,9 @@ fn a_program_judges_each_key_and_its_counterexample_is_small_and_stands_alone() 
     file(folder, "wrong", history(150));
     let by_tickets =
         |words: &[&str]| testimony(folder, &[words, &["--model-program", TICKETS]].concat());
-    by_tickets(&["explain", "right"])
+    by_tickets(&["check", "right", "--verbose"])
         .exits_with(0)
-        .says(&["on 2 keys", "take a → 0"]);
+        .says(&["on 2 keys"]);
     by_tickets(&["check", "wrong", "--html", "page", "--verbose"])
         .exits_with(1)
         .says(&["take b → 300", "on key b", "stands for all"]);
@@ -156,7 +156,7 @@ fn recorded_text_steers_neither_a_terminal_nor_github() {
         }
         answer.complains(&[r"\u003a:debug::\u001b[1A"]).stdout
     };
-    for words in ["check", "explain --shrinking", "shrink"] {
+    for words in ["check", "check --verbose", "shrink"] {
         assert!(said(words).contains("notice"));
     }
     let verdict: serde_json::Value = serde_json::from_str(&said("check --json")).unwrap();

@@ -24,13 +24,10 @@ mod slow {
         let at = folder.path();
         file(at, "server.py", include_str!("pace/server.py"));
         file(at, "scenario.toml", SCENARIO);
-        typed(
-            at,
-            "hunt --lab virtual --seed 0 --runs 2 --jobs 1 --verbose",
-        )
-        .exits_with(0)
-        .complains(&["the system is slow"])
-        .says(&["the run without faults: pass"]);
+        typed(at, "hunt --lab virtual --seeds 2 --jobs 1 --verbose")
+            .exits_with(0)
+            .complains(&["the system is slow"])
+            .says(&["the run without faults: pass"]);
         assert!(
             crate::program::text_of(at, "runs/results.json").contains(r#""runs":2,"passed":2,"#)
         );
@@ -43,11 +40,8 @@ mod slow {
         let server = include_str!("pace/server.py");
         file(at, "server.py", server.replace("1 / 12", "1 / 5"));
         file(at, "scenario.toml", SCENARIO);
-        typed(
-            at,
-            "hunt --lab virtual --seed 0 --runs 1 --jobs 1 --verbose",
-        )
-        .exits_with(0)
-        .says(&["the run without faults: pass"]);
+        typed(at, "hunt --lab virtual --seeds 1 --jobs 1 --verbose")
+            .exits_with(0)
+            .says(&["the run without faults: pass"]);
     }
 }

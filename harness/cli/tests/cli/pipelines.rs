@@ -57,7 +57,7 @@ fn the_action_hunts_from_a_seed_that_no_other_build_has() {
 fn a_nightly_hunt_goes_on_after_a_finding_and_marks_it_by_the_night_before() {
     let said = [
         "",
-        "--target broadcast --time 2s --rate 30 --nodes 3 --runs 3 --no-shrink",
+        "--target broadcast --time 2s --rate 30 --nodes 3 --seeds 3 --no-shrink",
         "3",
     ];
     let mut github = Github::new();

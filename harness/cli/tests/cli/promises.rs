@@ -34,7 +34,7 @@ fn two_keys_break_a_promise_that_each_keeps() {
         "h",
         history(r#""model":"kv","promise":"causal""#, &crossed),
     );
-    typed(at, "explain h").exits_with(0).says(&[
+    typed(at, "check h --verbose").exits_with(0).says(&[
         "keeps the promise \"causal\"",
         "violated linearizable, sequential, stale 1s",
     ]);
@@ -161,9 +161,9 @@ mod slow {
                 .exits_with(0)
                 .says(&["keeps the promise \"stale 1m\"", "violated linearizable"]);
         }
-        typed(at, "explain runs/latest --promise stale=1ms").exits_with(1);
-        typed(at, "simulate s.toml --seeds 0..1").exits_with(0);
-        typed(at, "simulate s.toml --seeds 0..1 --promise stale=1ms").exits_with(1);
+        typed(at, "check runs/latest --promise stale=1ms").exits_with(1);
+        typed(at, "run s.toml --lab sim --seeds 0..1").exits_with(0);
+        typed(at, "run s.toml --lab sim --seeds 0..1 --promise stale=1ms").exits_with(1);
         typed(at, "run s.toml --workload lock")
             .exits_with(2)
             .complains(&["lease 10s"]);

@@ -41,7 +41,8 @@ fn between<'a>(text: &'a str, start: &'a str, end: &'a str) -> impl Iterator<Ite
 
 impl Reports {
     fn of(at: &Path, options: &str) -> Self {
-        let list = typed(at, &format!("simulate --json --jobs 1 {options}")).exits_with(1);
+        let line = format!("run --lab sim --shard 1/1 --json --jobs 1 {options}");
+        let list = typed(at, &line).exits_with(1);
         let list: Json = serde_json::from_str(&list.stdout).expect("it is JSON");
         let file = |name| text_of(&at.join("runs/latest"), name);
         let parse = |line: &str| serde_json::from_str(line).expect("it is JSON");

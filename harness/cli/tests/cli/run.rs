@@ -75,7 +75,7 @@ fn a_planted_bug_is_found_and_its_counterexample_is_illegal() {
         &["check", "runs/latest/counterexample.jsonl"],
     )
     .exits_with(1);
-    testimony(folder.path(), &["explain", "runs/latest"]).exits_with(1);
+    testimony(folder.path(), &["report", "runs/latest"]).exits_with(1);
     let verdict = verdict(folder.path());
     assert_eq!(verdict["outcome"], "violation");
     assert!(verdict["stopped_early"]["event"].is_u64(), "{verdict}");

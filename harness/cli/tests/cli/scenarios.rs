@@ -80,7 +80,7 @@ fn a_scenario_that_says_nothing_is_refused() {
     for words in [
         &["run"][..],
         &["run", "scenario.toml"],
-        &["simulate", "scenario.toml"],
+        &["hunt", "scenario.toml"],
     ] {
         testimony(folder.path(), words).exits_with(2).complains(&[
             "scenario.toml has no settings",

@@ -1,4 +1,4 @@
-//! `testimony simulate`, and runs in the simulated lab: called as a person calls them.
+//! Runs in the simulated lab, called as a person calls them.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -6,7 +6,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::program::{file, testimony};
+use crate::program::{file, testimony, typed};
 
 fn folder() -> tempfile::TempDir {
     tempfile::tempdir().expect("a temporary folder")
@@ -60,9 +60,12 @@ fn the_same_seed_leaves_the_same_bytes_in_another_process() {
 #[test]
 fn a_target_that_cannot_be_simulated_is_not_called_unknown() {
     for target in ["maelstrom", "etcd"] {
-        testimony(folder().path(), &["simulate", "--target", target])
-            .exits_with(2)
-            .complains(&[target, "cannot be simulated", "raft, single"]);
+        testimony(
+            folder().path(),
+            &["run", "--lab", "sim", "--target", target],
+        )
+        .exits_with(2)
+        .complains(&[target, "has no lab called `sim`"]);
     }
 }
 
@@ -89,17 +92,8 @@ fn two_leaders_are_as_the_documentation_tells_it() {
 #[test]
 fn a_campaign_finds_a_planted_bug_and_says_how_to_find_it_again() {
     let folder = folder();
-    let words = [
-        "simulate",
-        "--bug",
-        "local-reads",
-        "--seeds",
-        "0..8",
-        "--time",
-        "2s",
-        "--json",
-    ];
-    let answer = testimony(folder.path(), &words).exits_with(1);
+    let line = "run --lab sim --bug local-reads --seeds 0..8 --time 2s --shard 1/1 --json";
+    let answer = typed(folder.path(), line).exits_with(1);
     let campaign: Value = serde_json::from_str(&answer.stdout).expect("one JSON object");
     let found = &campaign["findings"][0];
     assert_eq!(found["finding"], "linearizability");
@@ -111,40 +105,29 @@ fn a_campaign_finds_a_planted_bug_and_says_how_to_find_it_again() {
     let words: Vec<&str> = again.split(' ').skip(1).chain(["--json"]).collect();
     let answer = testimony(folder.path(), &words).exits_with(1);
     let repeated: Value = serde_json::from_str(&answer.stdout).expect("one JSON object");
-    assert_eq!(repeated["findings"][0]["what"], found["what"]);
+    assert_eq!(repeated["what"], found["what"]);
 }
 
 #[cfg(slow_tests)]
 #[test]
 fn the_number_of_jobs_and_of_parts_changes_nothing() {
     let folder = folder();
-    let campaign = |more: &[&str], code: i32| {
-        let words = [
-            "simulate",
-            "--seeds",
-            "3..9",
-            "--time",
-            "4s",
-            "--rate",
-            "20",
-            "--json",
-            "--keep-going",
-        ];
-        let words = [&words, more].concat();
-        let answer = testimony(folder.path(), &words).exits_with(code);
+    let campaign = |more: &str| {
+        let line = "run --lab sim --seeds 3..9 --time 4s --rate 20 --json --keep-going";
+        let answer = typed(folder.path(), &format!("{line} {more}")).exits_with(0);
         let mut campaign: Value = serde_json::from_str(&answer.stdout).expect("one JSON object");
         campaign["seconds"] = Value::Null;
         campaign
     };
-    assert_eq!(campaign(&["--jobs", "1"], 0), campaign(&["--jobs", "3"], 0));
-    let parts = ["1/2", "2/2"].map(|part| campaign(&["--shard", part], 0).to_string());
+    let whole = campaign("--shard 1/1 --jobs 1");
+    assert_eq!(whole, campaign("--shard 1/1 --jobs 3"));
+    let parts = ["1/2", "2/2"].map(|part| campaign(&format!("--shard {part}")).to_string());
     let parts = parts.map(|part| part.replace("\"seconds\":null", "\"seconds\":1.0"));
     for (name, part) in ["one.json", "two.json"].into_iter().zip(&parts) {
         file(folder.path(), name, part);
     }
     let merged = testimony(folder.path(), &["merge", "one.json", "two.json", "--json"]);
     let merged: Value = serde_json::from_str(&merged.exits_with(0).stdout).expect("JSON");
-    let whole = campaign(&[], 0);
     for key in ["seeds", "operations", "passed", "findings"] {
         assert_eq!(merged[key], whole[key], "{key}");
     }
@@ -153,9 +136,9 @@ fn the_number_of_jobs_and_of_parts_changes_nothing() {
 #[test]
 fn a_cluster_that_was_not_tested_is_broken_and_an_unknown_target_is_refused() {
     let folder = folder();
-    let idle = ["simulate", "--seeds", "0..2", "--rate", "1", "--time", "1s"];
-    testimony(folder.path(), &idle).exits_with(4);
-    let words = ["simulate", "--target", "no-such-system"];
+    let idle = "run --lab sim --seeds 0..2 --rate 1 --time 1s";
+    typed(folder.path(), idle).exits_with(4);
+    let words = ["run", "--lab", "sim", "--target", "no-such-system"];
     testimony(folder.path(), &words)
         .exits_with(2)
         .complains(&["no-such-system", "raft"]);
@@ -171,7 +154,7 @@ fn a_cluster_that_was_not_tested_is_broken_and_an_unknown_target_is_refused() {
 #[test]
 fn a_raft_node_alone_breaks_no_property_when_it_crashes() {
     let folder = folder();
-    let seeds = ["simulate", "--nodes", "1", "--seeds", "0..20"];
+    let seeds = ["run", "--lab", "sim", "--nodes", "1", "--seeds", "0..20"];
     let rest = ["--time", "10s", "--rate", "30", "--nemesis", "kill-all"];
     testimony(folder.path(), &[&seeds[..], &rest].concat()).exits_with(0);
 }
@@ -193,18 +176,12 @@ fn a_history_that_passes_does_not_make_its_run_pass() {
 }
 
 #[test]
-fn simulate_does_not_pass_over_the_scenario_of_its_folder() {
+fn a_simulation_does_not_pass_over_the_scenario_of_its_folder() {
     let folder = tempfile::tempdir().unwrap();
     let at = folder.path();
     testimony(at, &["init", "--target", "own"]).exits_with(0);
-    let refused = testimony(at, &["simulate", "--seeds", "1"]).exits_with(2);
-    refused.complains(&["using scenario.toml", "cannot be simulated"]);
-    let other = [
-        "simulate",
-        "--target=single",
-        "--seeds=1",
-        "--time=2s",
-        "--nemesis=none",
-    ];
-    testimony(at, &other).exits_with(0);
+    let refused = typed(at, "run --lab sim --seeds 1").exits_with(2);
+    refused.complains(&["using scenario.toml", "has no lab called `sim`"]);
+    let other = "run --lab sim --target=single --seeds=1 --time=2s --nemesis=none";
+    typed(at, other).exits_with(0);
 }

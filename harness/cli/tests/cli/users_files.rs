@@ -62,7 +62,6 @@ fn every_command_replaces_its_own_output_and_an_empty_file_but_no_strangers() {
     let at = folder.path();
     let run = format!("run raft.toml --seeds 1..2 {LOAD}");
     let hunt = format!("hunt raft.toml --seeds 1..2 {LOAD}");
-    let simulate = format!("simulate --target raft --seeds 1..2 {LOAD}");
     let commands = [
         ("check lost.jsonl --html o/page", "page", 1),
         ("check lost.jsonl --follow --html o/page", "page", 1),
@@ -84,11 +83,6 @@ fn every_command_replaces_its_own_output_and_an_empty_file_but_no_strangers() {
         (&format!("{run} --junit o/junit"), "junit", 0),
         (
             &format!("{run} --shard 1/1 --out o"),
-            "shard-1-of-1.json",
-            0,
-        ),
-        (
-            &format!("{simulate} --shard 1/1 --out o"),
             "shard-1-of-1.json",
             0,
         ),

@@ -119,15 +119,14 @@ impl Symptom {
         }
     }
 
-    /// Converts a finding of a release before 0.1.4, which stored its symptom only in words.
+    /// The symptom of a finding by a release before 0.1.4, which stored it only in words.
     fn of_older(finding: &Finding) -> Option<Symptom> {
         let (_, cause) = finding.cause.split_once(": ")?;
         match finding.kind {
-            FindingKind::Crash if cause.starts_with("panic") => Some(Symptom::SilenceAfterPanic),
             FindingKind::Stall => [Symptom::SlowRecovery, Symptom::NoProgress]
                 .into_iter()
                 .find(|symptom| symptom.cause() == cause),
-            FindingKind::Invariant => {
+            FindingKind::Invariant if finding.is_violation() => {
                 let (_, seen) = finding.text.split_once(": ")?;
                 Some(Symptom::Invariant {
                     name: cause.to_owned(),
@@ -287,7 +286,10 @@ impl Finding {
 
     /// The exact symptom of the finding, if its kind does not say that.
     pub fn symptom(&self) -> Option<Symptom> {
-        self.symptom.clone().or_else(|| Symptom::of_older(self))
+        // A node that has exited after its panic has never served again either.
+        let is_panic = self.kind == FindingKind::Crash && self.cause.starts_with("crash: panic");
+        let implied = is_panic.then_some(Symptom::SilenceAfterPanic);
+        self.symptom.clone().or(implied)
     }
 
     /// What the finding looks like, for the table of [excuses](Excuse::explains).
@@ -342,6 +344,18 @@ impl Finding {
     /// Whether the finding makes its run a violation.
     pub fn is_violation(&self) -> bool {
         self.severity == Severity::Violation
+    }
+
+    /// Parses a line of `findings.jsonl`, by any release.
+    ///
+    /// # Errors
+    /// If the line is not the JSON of a finding.
+    pub fn from_line(line: &[u8]) -> serde_json::Result<Self> {
+        let mut finding: Finding = serde_json::from_slice(line)?;
+        if finding.symptom.is_none() {
+            finding.symptom = Symptom::of_older(&finding);
+        }
+        Ok(finding)
     }
 
     /// The content of `findings.jsonl`.

@@ -41,7 +41,6 @@ pub(super) fn find_all(evidence: &Evidence<'_>, findings: &[Finding]) -> Vec<Gap
 }
 
 /// The name of the fault, if commands or requests of the user's carry this action out.
-#[doc(hidden)]
 pub fn own_fault_name(plan: &Plan, action: &Action) -> Option<String> {
     if let Some((name, ..)) = plan.declared_faults().of(action) {
         return Some(name.to_owned());

@@ -11,7 +11,6 @@ use super::{Evidence, owed};
 /// Something that has held in a run which passed, if the run has checked it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum RunProperty {
     History,
     Concurrency,
@@ -32,7 +31,6 @@ pub enum RunProperty {
 /// How often some runs have checked a property.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[doc(hidden)]
 pub struct Checked {
     pub runs: u64,
     /// The key that would switch the check on, if a run lacked it and the scenario has such a key.
@@ -45,7 +43,6 @@ pub struct Checked {
 
 /// The properties that apply to a run, or to many.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
 pub struct RunProperties(pub BTreeMap<RunProperty, Checked>);
 
 impl RunProperty {

@@ -41,7 +41,7 @@ pub(crate) fn promises(guarantees: &Guarantees) -> [PromiseRow; 5] {
     })
 }
 
-/// The word for a standing. These reports were released with `unknown` for undecided.
+/// The word for a standing. The JSON of consistency has `unknown` for undecided.
 pub(crate) fn word(standing: Standing) -> &'static str {
     match standing {
         Standing::Undecided => "unknown",

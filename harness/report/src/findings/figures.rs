@@ -12,7 +12,6 @@ use waits::Waits;
 
 /// The latencies, outages and errors of a run. Start from the default, and add each event in order.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Figures {
     pub(crate) samples: Samples,
     pub(crate) waits: Waits,

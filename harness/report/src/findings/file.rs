@@ -8,7 +8,7 @@ use crate::findings::report::Report;
 use crate::words::phrase;
 
 /// With this many calls or more, a tenth of them has to complete.
-pub const MANY: u64 = 20;
+const MANY: u64 = 20;
 
 /// Whether too few of the called operations completed for a pass. `least` is the share that has to
 /// complete, in millionths, if not a tenth.

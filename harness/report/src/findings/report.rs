@@ -27,7 +27,6 @@ const START_MAX: usize = 60;
 /// A history, its verdict, and the run that recorded it if that is known. Start from
 /// [`Report::new`], and set what else is known.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Report<'a> {
     /// The file as it was named, or the run's folder.
     pub name: String,
@@ -62,13 +61,10 @@ pub struct Report<'a> {
     pub command: String,
     /// The command that replays this very run, if its lab has one. `command` may search instead.
     pub replay: Option<String>,
-    /// The outcome of a converted `RunReport`. It overrides the one that would be derived.
-    pub(crate) given_outcome: Option<RunOutcome>,
 }
 
 /// The results of a check besides its verdict.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Detail {
     /// How stale the answers of a history are that is not linearizable, or why that is not known.
     pub examination: Option<Result<Examination, String>>,
@@ -85,11 +81,9 @@ pub struct Detail {
     /// How many acknowledged updates were lost.
     pub losses: Option<Losses>,
     /// Whether writes were missing after a restart, and no later answer shows them.
-    #[doc(hidden)]
     pub misses_writes_after_restart: bool,
     /// The sentences of the explanation that only elaborate on its headline and its operations.
     /// `None` if the contradiction cannot be understood without them.
-    #[doc(hidden)]
     pub elaboration: Option<Vec<String>>,
     /// The counts of a promise that is judged in one pass, such as eventual consistency.
     pub census: Option<Census>,
@@ -129,7 +123,6 @@ impl<'a> Report<'a> {
             run: None,
             command: String::new(),
             replay: None,
-            given_outcome: None,
         }
     }
 
@@ -138,10 +131,9 @@ impl<'a> Report<'a> {
         let standing = self
             .verdict()
             .map_or(Standing::Undecided, Verdict::standing);
-        match (self.given_outcome, &self.run) {
-            (Some(outcome), _) => outcome,
-            (None, Some(run)) => run.decision_with(standing).outcome,
-            (None, None) => RunOutcome::of(standing, false, self.untested_file().is_some()),
+        match &self.run {
+            Some(run) => run.decision_with(standing).outcome,
+            None => RunOutcome::of(standing, false, self.untested_file().is_some()),
         }
     }
 

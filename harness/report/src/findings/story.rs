@@ -76,7 +76,6 @@ impl Report<'_> {
     }
 
     /// The [story](Self::story) in at most `room` sentences. A `room` below two counts as two.
-    #[doc(hidden)]
     pub fn story_within(&self, room: usize) -> Vec<String> {
         let moments = self.run.as_ref().map_or(&[][..], |run| run.story);
         let selected = SelectedOperations::choose(self, moments);

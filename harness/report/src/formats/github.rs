@@ -60,7 +60,6 @@ impl Report<'_> {
 }
 
 /// The annotation of a hunt that has neither passed nor found anything.
-#[doc(hidden)]
 pub fn of_hunt(outcome: RunOutcome, summary: &str) -> String {
     annotations::command(
         "error",

@@ -33,7 +33,6 @@ impl Report<'_> {
     }
 
     /// The page with an explorer of these operations.
-    #[doc(hidden)]
     pub fn to_html_with(&self, exploration: &Exploration) -> String {
         let explorer = explorer::section(self, exploration);
         let content = match &self.run {

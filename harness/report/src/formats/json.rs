@@ -6,10 +6,7 @@ mod run;
 use serde::{Serialize, Serializer};
 use serde_json::value::Value as Json;
 use testimony_checker::promises::one_pass::Census;
-use testimony_checker::{
-    Counterexample, CycleEdge, Exhausted, Judgement, Kept, Note, PassLog, ShrinkLog, Standing,
-    Verdict,
-};
+use testimony_checker::{Counterexample, CycleEdge, Exhausted, Judgement, Note, Standing, Verdict};
 use testimony_core::{Event, Property, Recording};
 use testimony_engine::finding::{Finding, Severity};
 
@@ -29,7 +26,6 @@ impl Report<'_> {
     }
 
     /// The warnings about the history, about the nodes and about what was tested.
-    #[doc(hidden)]
     pub fn all_warnings(&self) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.recording.warnings.iter().map(ToString::to_string));
         for finding in self.leading_findings() {
@@ -70,7 +66,6 @@ impl Serialize for Report<'_> {
 }
 
 /// Why a run's folder has a worse outcome than its history.
-#[doc(hidden)]
 pub enum RunObjection<'a> {
     /// The report of the whole run.
     Judged(Box<Report<'a>>),
@@ -90,14 +85,12 @@ impl RunObjection<'_> {
 
 /// The object of a run without its `warnings`, to which a command adds its own. It is empty for the
 /// report of a file.
-#[doc(hidden)]
 pub fn of_run<'a>(report: &'a Report<'a>) -> impl Serialize + 'a {
     report.run.as_ref().map(|run| run::Run::new(report, run))
 }
 
 /// The object of a checked history without its `warnings`. If its run objects, it has the run's
 /// outcome and reasons.
-#[doc(hidden)]
 pub fn of_history<'a>(
     history: &'a Report<'a>,
     objection: Option<&'a RunObjection<'a>>,
@@ -309,33 +302,6 @@ impl<'a> RunReasons<'a> {
             },
         }
     }
-}
-
-/// The log of the shrinker: the field `shrinking` of `explain --shrinking --json`.
-pub fn shrinking(log: &ShrinkLog) -> Json {
-    let pass = |pass: &PassLog| {
-        serde_json::json!({
-            "name": pass.name,
-            "tried": pass.tried,
-            "accepted": pass.accepted,
-            "refused": pass.refused,
-            "undecided": pass.undecided,
-            "removed": pass.removed,
-            "steps": pass.steps,
-            "out_of_budget": pass.out_of_budget,
-        })
-    };
-    let kept = |kept: &Kept| {
-        serde_json::json!({
-            "operation": kept.operation,
-            "sentence": kept.sentence,
-            "reason": kept.reason,
-        })
-    };
-    serde_json::json!({
-        "passes": Json::from_iter(log.passes.iter().map(pass)),
-        "kept": Json::from_iter(log.kept.iter().map(kept)),
-    })
 }
 
 /// Converts the result of a consistency check into the fields of the JSON report.

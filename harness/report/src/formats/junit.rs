@@ -25,7 +25,6 @@ pub struct Case {
 }
 
 /// A test case that neither passes nor fails.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct SkippedCase {
     /// The name of the test case.
@@ -76,7 +75,6 @@ pub fn write(suite: &str, cases: &[Case], out: &mut impl io::Write) -> io::Resul
 ///
 /// # Errors
 /// If writing to `out` fails.
-#[doc(hidden)]
 pub fn write_with_skipped(
     suite: &str,
     cases: &[Case],

@@ -5,15 +5,12 @@ mod consistency;
 mod fitting;
 mod isolation;
 mod layout;
-mod order;
 mod overview;
 mod paint;
 mod run;
-mod shrinking;
 mod verdict;
 
 pub use layout::Layout;
-pub use shrinking::shrinking;
 pub(crate) use verdict::{judged, shrunk, took};
 
 use crate::decision::outcome::RunOutcome;

@@ -18,7 +18,6 @@ use crate::findings::report::Report;
 /// With the kept events and the [`Figures`](crate::Figures), a report is the same as with all
 /// events.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Abridger {
     nodes: Vec<Arc<str>>,
     shown_indices: HashSet<u64>,

@@ -5,7 +5,6 @@ use crate::words::phrase::{self, counted};
 
 /// The combined results of a campaign's shards.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct CampaignPage {
     /// The outcome of the whole campaign.
     pub outcome: RunOutcome,
@@ -33,7 +32,6 @@ pub struct CampaignPage {
 
 /// A table of texts, whose first column names the rows. One without rows is not shown.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct PageTable {
     /// The table's heading.
     pub title: String,
@@ -47,7 +45,6 @@ pub struct PageTable {
 
 /// An entry of `hunt.known` that can be pasted.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct KnownEntry {
     /// The `hunt.known` entry as a TOML table, to append to a scenario.
     pub table: String,
@@ -61,7 +58,6 @@ pub struct KnownEntry {
 
 /// The runs that did not pass for one reason.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct CauseEntry {
     /// The outcome of the runs that have this cause.
     pub outcome: RunOutcome,
@@ -76,16 +72,12 @@ pub struct CauseEntry {
     /// The text by which runs are grouped into this finding.
     pub signature: Option<String>,
     /// What the clients of the smallest run lost, in a sentence.
-    #[doc(hidden)]
     pub harm: Option<String>,
     /// The faults that the finding needs, in a sentence.
-    #[doc(hidden)]
     pub faults: Option<String>,
     /// The lab of the smallest run.
-    #[doc(hidden)]
     pub lab: Option<String>,
     /// The signatures of the findings that came before this one in each of its runs.
-    #[doc(hidden)]
     pub preceded_by: Vec<String>,
     /// One-word labels of the finding, such as `new` or `open`.
     pub marks: Vec<String>,
@@ -109,7 +101,6 @@ pub struct CauseEntry {
 
 /// A run that did not pass.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct RunEntry {
     /// The run's seed.
     pub seed: u64,
@@ -129,7 +120,6 @@ pub struct RunEntry {
 
 /// The counts of one shard.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct ShardEntry {
     /// The shard's name.
     pub name: String,
@@ -149,7 +139,6 @@ pub struct ShardEntry {
 
 impl ShardEntry {
     /// The outcome that each element of [`outcomes`](Self::outcomes) counts.
-    #[doc(hidden)]
     pub const OUTCOMES: [RunOutcome; 4] = [
         RunOutcome::Pass,
         RunOutcome::Violation,
@@ -158,14 +147,12 @@ impl ShardEntry {
     ];
 
     /// The words that follow each of those counts.
-    #[doc(hidden)]
     pub const OUTCOME_WORDS: [&'static str; 4] =
         ["passed", "with a finding", "undecided", "broken"];
 }
 
 impl PageTable {
     /// A table without rows.
-    #[doc(hidden)]
     pub fn new(title: &str, heads: &[&str]) -> Self {
         PageTable {
             title: title.to_owned(),

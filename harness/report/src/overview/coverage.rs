@@ -305,7 +305,6 @@ fn describe_delay(stretch: &Stretch) -> Option<String> {
 
 impl Report<'_> {
     /// How often a node of the run was started again after a fault had ended it.
-    #[doc(hidden)]
     pub fn restarts(&self) -> u64 {
         self.run.as_ref().map_or(0, restarts_of)
     }

@@ -9,10 +9,9 @@ use crate::findings::consistency::{lag, worst_lag};
 use crate::findings::report::{Detail, Report, is_counterexample};
 use crate::words::phrase::{count, counted, plural};
 
-/// The kinds of harm. Later releases may add kinds.
+/// The kinds of harm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum HarmKind {
     /// Acknowledged updates are gone.
     Lost,
@@ -42,7 +41,6 @@ impl Report<'_> {
     }
 
     /// The harm in one sentence, without a full stop.
-    #[doc(hidden)]
     pub fn harm_in_words(&self) -> Option<String> {
         Some(Harm::assess(self)?.headline)
     }

@@ -13,8 +13,6 @@ use super::{Route, Scene, Shown};
 
 /// How many calls before and after the last call of the contradiction fit into one drawing with it.
 const NEAR: [usize; 2] = [18, 5];
-/// The same for [`key_history`].
-const WIDE: [usize; 2] = [400, 200];
 
 /// The operations that a page shows around a contradiction, if its recording has their events.
 /// O(n).
@@ -22,27 +20,9 @@ pub fn neighbours(
     found: &Counterexample,
     history: &CompactHistory,
 ) -> Vec<Operation<Call, Answer>> {
-    operations_around(found, history, NEAR)
-}
-
-/// A few hundred operations on the key around a contradiction. No page needs them, but release
-/// 0.1.4 documents this function.
-#[doc(hidden)]
-pub fn key_history(
-    found: &Counterexample,
-    history: &CompactHistory,
-) -> Vec<Operation<Call, Answer>> {
-    operations_around(found, history, WIDE)
-}
-
-fn operations_around(
-    found: &Counterexample,
-    history: &CompactHistory,
-    window: [usize; 2],
-) -> Vec<Operation<Call, Answer>> {
     let of_key = history.on_key(found.key.as_ref());
     let index = |number: &u32| history.index(*number as usize);
-    let near = select_calls(found, &of_key, window, index);
+    let near = select_calls(found, &of_key, index);
     near.iter()
         .map(|&number| history.operation(number as usize))
         .collect()
@@ -52,10 +32,9 @@ fn operations_around(
 fn select_calls<'a, T>(
     found: &Counterexample,
     calls: &'a [T],
-    window: [usize; 2],
     index: impl Fn(&T) -> u64,
 ) -> &'a [T] {
-    let [before, after] = window;
+    let [before, after] = NEAR;
     let last = found.explanation.marked.iter().max();
     match calls.iter().position(|call| Some(&index(call)) == last) {
         Some(_) if calls.len() <= before + after => calls,
@@ -74,7 +53,7 @@ impl Scene {
         recording: &Recording,
     ) -> Option<Scene> {
         let calls_on_key = client_calls_on_key(found, recording);
-        let calls_in_window = select_calls(found, &calls_on_key, NEAR, |&index| index);
+        let calls_in_window = select_calls(found, &calls_on_key, |&index| index);
         let mut calls: HashSet<u64> = calls_in_window.iter().copied().collect();
 
         // Add the contradicting operations, because they may lie outside the window.

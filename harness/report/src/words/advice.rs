@@ -15,7 +15,6 @@ pub(crate) const AFTER_INTERRUPTED: &str = "One order of the operations explains
     then. The rest of the plan did not run, so this is not a pass.";
 
 /// Names the kinds of faults that a machine could not inject. `None` if there are none.
-#[doc(hidden)]
 pub fn left_out(kinds: impl IntoIterator<Item = impl ToString>) -> Option<String> {
     let names: Vec<String> = kinds.into_iter().map(|kind| kind.to_string()).collect();
     if names.is_empty() {
@@ -28,14 +27,12 @@ pub fn left_out(kinds: impl IntoIterator<Item = impl ToString>) -> Option<String
 }
 
 /// Names the offered operations that no workload has called. `None` if there are none.
-#[doc(hidden)]
 pub fn uncalled(operations: &BTreeSet<String>) -> Option<String> {
     let names = Vec::from_iter(operations.iter().map(String::as_str)).join(", ");
     (!names.is_empty()).then(|| format!("{names}, which the client offers and no workload called"))
 }
 
 /// Names the checks that a simulated protocol has not allowed. `None` if there are none.
-#[doc(hidden)]
 pub fn not_checked(checks: &BTreeSet<Unchecked>) -> Option<String> {
     let mut names = Vec::new();
     for check in checks {

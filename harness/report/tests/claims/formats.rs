@@ -5,10 +5,11 @@ use std::time::Duration;
 use testimony_checker::examination::{Answer, Delta, Doubt, Examination, Unit, examine};
 use testimony_checker::{Budget, Judgement, Reason, Verdict, check_recorded};
 use testimony_engine::{FaultKind, InjectionTrouble, Recovery, RunSummary, Trouble};
-use testimony_history::{Event, Function, History, Kind, Model, Process, Recording, Value};
-use testimony_report::{
-    CheckReport, RunOutcome, RunReport, Timings, github, html, json, junit, text,
+use testimony_history::{
+    Event, Function, History, Kind, Model, Process, Property, Recording, Value,
 };
+use testimony_report::text::Layout;
+use testimony_report::{Report, RunOutcome, Timings, junit};
 
 use crate::sample::run::{plan, report, summary};
 use crate::sample::{Sample, Shape, make, verdict};
@@ -35,7 +36,7 @@ fn with_report<T>(
     judgement: Option<&Judgement>,
     outcome: RunOutcome,
     spoil: impl Fn(&mut RunSummary),
-    say: impl Fn(&RunReport<'_>) -> T,
+    say: impl Fn(&Report<'_>) -> T,
 ) -> T {
     let made = make(&SHAPE);
     let mut summary = summary(&SHAPE, &made);
@@ -43,19 +44,23 @@ fn with_report<T>(
     let (recording, _) = contradiction();
     let sample = Sample { recording, ..made };
     let plan = plan(&SHAPE, &sample);
-    say(&report(&sample, &plan, &summary, judgement, outcome))
+    let report = report(&sample, &plan, &summary, judgement);
+    assert_eq!(report.outcome(), outcome);
+    say(&report)
 }
 
-fn with_violation<T>(say: impl Fn(&RunReport<'_>) -> T) -> T {
-    let examination = examination();
-    let say = |report: &RunReport<'_>| {
-        say(&RunReport {
-            examination: Some(Ok(&examination)),
-            ..report.clone()
-        })
-    };
+fn with_violation<T>(say: impl Fn(&Report<'_>) -> T) -> T {
     let (_, illegal) = contradiction();
-    with_report(Some(&illegal), RunOutcome::Violation, |_| {}, say)
+    with_report(
+        Some(&illegal),
+        RunOutcome::Violation,
+        |_| {},
+        |report| {
+            let mut report = report.clone();
+            report.detail.to_mut().examination = Some(Ok(examination()));
+            say(&report)
+        },
+    )
 }
 
 fn completed(events: &[Event]) -> u64 {
@@ -66,45 +71,40 @@ fn examination() -> Examination {
     verdict::examination("k17", &Value::Int(1), &[5, 12, 14, 30, 412])
 }
 
-fn check_report<'a>(recording: &'a Recording, judgement: &'a Judgement) -> CheckReport<'a> {
-    CheckReport {
-        file: "recorded/history.jsonl",
-        model: Model::Kv,
-        initial: None,
-        recording,
+fn check_report<'a>(recording: &'a Recording, judgement: &'a Judgement) -> Report<'a> {
+    Report {
+        name: "recorded/history.jsonl".to_owned(),
         // The events are an excerpt of the 12,345 that the judgements speak of.
         completed: 3_000 * completed(&recording.events),
-        judgement,
-        examination: None,
         timings: Some(Timings {
             parse: 0.25,
             check: 1.5,
             explain: 0.0625,
         }),
-        command: "testimony check recorded/history.jsonl",
+        command: "testimony check recorded/history.jsonl".to_owned(),
+        ..Report::new(recording, Model::Kv, Some(judgement))
     }
 }
 
 #[test]
 fn a_violation_on_a_terminal() {
-    insta::assert_snapshot!(with_violation(|report| text::run(report, false)));
+    insta::assert_snapshot!(with_violation(|report| report.to_text(Layout::new(false))));
 }
 
 #[test]
 fn what_was_not_examined_is_said_everywhere() {
     let (recording, illegal) = contradiction();
-    let report = CheckReport {
-        examination: Some(Err("the model <queue> has no such thing")),
-        ..check_report(&recording, &illegal)
-    };
-    let text = text::check(&report, false);
+    let mut report = check_report(&recording, &illegal);
+    report.detail.to_mut().examination =
+        Some(Err("the model <queue> has no such thing".to_owned()));
+    let text = report.to_text(Layout::new(false));
     assert!(
         text.contains("how bad    Not examined: the model <queue> has no such thing."),
         "{text}"
     );
-    let page = html::check(&report);
+    let page = report.to_html();
     assert!(page.contains("Not examined: the model &lt;queue&gt; has no such thing."));
-    let json: serde_json::Value = serde_json::from_str(&json::check(&report)).unwrap();
+    let json: serde_json::Value = serde_json::from_str(&report.to_json()).unwrap();
     assert_eq!(
         json["consistency"],
         serde_json::json!({"not_examined": "the model <queue> has no such thing"})
@@ -127,11 +127,9 @@ fn a_violation_without_stale_reads_claims_nothing() {
     };
     said.unit = Unit::Events;
     said.delta = Delta::Never;
-    let report = CheckReport {
-        examination: Some(Ok(&said)),
-        ..check_report(&recording, &illegal)
-    };
-    let text = text::check(&report, false);
+    let mut report = check_report(&recording, &illegal);
+    report.detail.to_mut().examination = Some(Ok(said));
+    let text = report.to_text(Layout::new(false));
     let from = text.find("  how bad").unwrap();
     let to = text.find("  judged").unwrap();
     insta::assert_snapshot!(&text[from..to]);
@@ -206,22 +204,20 @@ fn illegal_log(operations: Vec<LogOperation>) -> String {
     let recording = Recording::from_events(Default::default(), events.collect());
     let (history, _) = recording.history(Model::Log).expect("it is a log");
     let judgement = check_recorded(Model::Log, None, &history, &Budget::for_tests());
-    let report = CheckReport {
+    let report = Report {
         model: Model::Log,
+        property: Property::of(Model::Log, &recording.header),
         ..check_report(&recording, &judgement)
     };
-    text::check(&report, false)
+    report.to_text(Layout::new(false))
 }
 
 #[test]
 fn consistency_for_programs() {
     let (recording, illegal) = contradiction();
-    let examination = examination();
-    let report = CheckReport {
-        examination: Some(Ok(&examination)),
-        ..check_report(&recording, &illegal)
-    };
-    let object: serde_json::Value = serde_json::from_str(&json::check(&report)).unwrap();
+    let mut report = check_report(&recording, &illegal);
+    report.detail.to_mut().examination = Some(Ok(examination()));
+    let object: serde_json::Value = serde_json::from_str(&report.to_json()).unwrap();
     let consistency = &object["consistency"];
     assert_eq!(consistency["stale"]["worst_lag"], 413_000_000);
     insta::assert_snapshot!(serde_json::to_string_pretty(consistency).unwrap());
@@ -229,8 +225,12 @@ fn consistency_for_programs() {
 
 #[test]
 fn colour_only_adds_colour() {
-    let (painted, plain) =
-        with_violation(|report| (text::run(report, true), text::run(report, false)));
+    let (painted, plain) = with_violation(|report| {
+        (
+            report.to_text(Layout::new(true)),
+            report.to_text(Layout::new(false)),
+        )
+    });
     let mut stripped = String::new();
     for (number, part) in painted.split('\u{1b}').enumerate() {
         let text = if number == 0 {
@@ -252,7 +252,7 @@ fn a_pass_on_a_terminal() {
         Some(&pass),
         RunOutcome::Pass,
         |_| {},
-        |report| text::run(report, false),
+        |report| report.to_text(Layout::new(false)),
     );
     insta::assert_snapshot!(said);
 }
@@ -264,7 +264,7 @@ fn undecided_on_a_terminal() {
         Some(&undecided),
         RunOutcome::Undecided,
         |_| {},
-        |report| text::run(report, false),
+        |report| report.to_text(Layout::new(false)),
     );
     insta::assert_snapshot!(said);
 }
@@ -279,7 +279,7 @@ fn a_broken_run_on_a_terminal() {
     };
     let pass = verdict::linearizable();
     let said = with_report(Some(&pass), RunOutcome::Broken, spoil, |report| {
-        text::run(report, false)
+        report.to_text(Layout::new(false))
     });
     insta::assert_snapshot!(said);
 }
@@ -306,10 +306,10 @@ fn an_interrupted_run_is_no_pass_and_not_said_to_be_untested() {
     let pass = verdict::linearizable();
     let broken = RunOutcome::Broken;
     let said = with_report(Some(&pass), broken, end_early, |report| {
-        text::run(report, false)
+        report.to_text(Layout::new(false))
     });
     insta::assert_snapshot!(said);
-    let page = with_report(Some(&pass), broken, end_early, html::run);
+    let page = with_report(Some(&pass), broken, end_early, |report| report.to_html());
     let together =
         "Injections 8 (isolate-leader), 9 (flapping) were skipped: the run was ended early.";
     assert!(page.contains(together) && said.contains(together.trim_end_matches('.')));
@@ -317,13 +317,11 @@ fn an_interrupted_run_is_no_pass_and_not_said_to_be_untested() {
 
 #[test]
 fn no_report_mentions_leaders_where_no_node_says_whether_it_leads() {
-    let speaks = |report: &RunReport<'_>| {
-        let unknown = RunReport {
-            status: &[],
-            ..report.clone()
-        };
-        let says = |report| {
-            let said = text::run(report, false) + &html::run(report);
+    let speaks = |report: &Report<'_>| {
+        let mut unknown = report.clone();
+        unknown.run.as_mut().expect("it is a run").status = &[];
+        let says = |report: &Report<'_>| {
+            let said = report.to_text(Layout::new(false)) + &report.to_html();
             said.contains("of the leader") || said.contains("Leader and term")
         };
         (says(report), says(&unknown))
@@ -341,7 +339,7 @@ fn a_checked_file_on_a_terminal() {
         verdict::linearizable(),
         verdict::undecided(Reason::Bytes),
     ]
-    .map(|judgement| text::check(&check_report(&recording, &judgement), false));
+    .map(|judgement| check_report(&recording, &judgement).to_text(Layout::new(false)));
     insta::assert_snapshot!(said.join("\n--------\n"));
 }
 
@@ -352,28 +350,35 @@ fn a_file_without_completed_operations_is_broken() {
     let report = check_report(&nothing, &judgement);
     assert_eq!(report.outcome(), RunOutcome::Broken);
     assert!(
-        text::check(&report, false).starts_with("BROKEN  recorded/history.jsonl was not tested")
+        report
+            .to_text(Layout::new(false))
+            .starts_with("BROKEN  recorded/history.jsonl was not tested")
     );
 }
 
 #[test]
 fn a_summary_on_github() {
-    insta::assert_snapshot!(with_violation(github::summary));
+    insta::assert_snapshot!(with_violation(|report| report.to_markdown()));
 }
 
 #[test]
 fn an_annotation_is_one_line_and_only_when_red() {
-    let red = with_violation(github::annotations);
+    let red = with_violation(|report| report.to_annotation());
     insta::assert_snapshot!(red);
     assert_eq!(red.lines().count(), 1);
     let pass = verdict::linearizable();
-    let green = with_report(Some(&pass), RunOutcome::Pass, |_| {}, github::annotations);
+    let green = with_report(
+        Some(&pass),
+        RunOutcome::Pass,
+        |_| {},
+        |report| report.to_annotation(),
+    );
     assert_eq!(green, "");
 }
 
 #[test]
 fn a_run_as_a_test_case() {
-    let case = with_violation(|report| junit::Case::of_run(report, 41.5));
+    let case = with_violation(|report| report.to_junit());
     let mut xml = Vec::new();
     junit::write("testimony", &[case], &mut xml).unwrap();
     let xml = String::from_utf8(xml).unwrap();
@@ -390,7 +395,7 @@ fn a_run_as_a_test_case() {
 
 #[test]
 fn verdict_json_of_a_violation() {
-    let text = with_violation(json::run);
+    let text = with_violation(|report| report.to_json());
     let value: serde_json::Value = serde_json::from_str(&text).unwrap();
     insta::assert_snapshot!(serde_json::to_string_pretty(&value).unwrap());
 }
@@ -403,7 +408,7 @@ fn one_object_for_a_checked_file() {
         verdict::linearizable(),
         verdict::undecided(Reason::Steps),
     ] {
-        let said = json::check(&check_report(&recording, &judgement));
+        let said = check_report(&recording, &judgement).to_json();
         assert_eq!(said.lines().count(), 1);
         let object: serde_json::Value = serde_json::from_str(&said).unwrap();
         let verdict = match judgement.verdict {

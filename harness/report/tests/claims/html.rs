@@ -7,7 +7,8 @@ use std::path::Path;
 use testimony_checker::{Budget, Judgement, Reason, Verdict, check_recorded};
 use testimony_engine::Nanos;
 use testimony_history::{History, Model, Origin, Value};
-use testimony_report::{CheckReport, RunOutcome, html, text};
+use testimony_report::text::Layout;
+use testimony_report::{Report, RunOutcome};
 
 use crate::sample;
 use crate::sample::run::{plan, report, summary};
@@ -47,7 +48,9 @@ fn page_of(shape: &Shape, judgement: Option<&Judgement>, outcome: RunOutcome) ->
     let sample = make(shape);
     let plan = plan(shape, &sample);
     let summary = summary(shape, &sample);
-    html::run(&report(&sample, &plan, &summary, judgement, outcome))
+    let report = report(&sample, &plan, &summary, judgement);
+    assert_eq!(report.outcome(), outcome);
+    report.to_html()
 }
 
 fn stale_read(value: &Value) -> Judgement {
@@ -144,17 +147,12 @@ fn a_checked_file_has_a_page() {
     let judgement = verdict::illegal(operations, "account/4711/balance", &value);
     let lags: Vec<u64> = (1..60).map(|n| n * n).collect();
     let examination = verdict::examination("account/4711/balance", &value, &lags);
-    let page = html::check(&CheckReport {
-        file: "recorded/history.jsonl",
-        model: Model::Kv,
-        initial: None,
-        recording: &recording,
-        completed: 2,
-        judgement: &judgement,
-        examination: Some(Ok(&examination)),
-        timings: None,
-        command: "testimony check recorded/history.jsonl",
-    });
+    let mut report = Report::new(&recording, Model::Kv, Some(&judgement));
+    report.name = "recorded/history.jsonl".to_owned();
+    report.completed = 2;
+    report.detail.to_mut().examination = Some(Ok(examination));
+    report.command = "testimony check recorded/history.jsonl".to_owned();
+    let page = report.to_html();
     keep("check", &page);
     for words in ["were stale", "monotonic reads", "class=\"stale\""] {
         assert!(page.contains(words), "{words}");
@@ -186,17 +184,11 @@ fn text_of_any_kind_stays_text() {
     summary.recovery = testimony_engine::Recovery::NotRecovered {
         silent: vec![hostile.to_owned()],
     };
-    let mut report = report(
-        &sample,
-        &plan,
-        &summary,
-        Some(&judgement),
-        RunOutcome::Violation,
-    );
-    report.folder = hostile.to_owned();
+    let mut report = report(&sample, &plan, &summary, Some(&judgement));
+    report.name = hostile.to_owned();
     report.command = hostile.to_owned();
-    report.examination = Some(Ok(&examination));
-    let page = html::run(&report);
+    report.detail.to_mut().examination = Some(Ok(examination));
+    let page = report.to_html();
     keep("hostile", &page);
     assert_self_contained("hostile", &page);
     assert!(!page.contains('\u{1b}') && !page.contains('\u{202e}'));
@@ -215,14 +207,8 @@ fn a_stale_read_in_a_long_run_is_found_and_drawn() {
     let judgement = check_recorded(Model::Kv, None, &history, &Budget::for_tests());
     let plan = plan(&shape, &sample);
     let summary = summary(&shape, &sample);
-    let report = report(
-        &sample,
-        &plan,
-        &summary,
-        Some(&judgement),
-        RunOutcome::Violation,
-    );
-    let page = html::run(&report);
+    let report = report(&sample, &plan, &summary, Some(&judgement));
+    let page = report.to_html();
     keep("found", &page);
     assert_self_contained("found", &page);
     assert!(
@@ -260,13 +246,7 @@ fn many_operations_of_many_processes_are_drawn() {
     found.explanation.cycle = None;
     let plan = plan(&shape, &sample);
     let summary = summary(&shape, &sample);
-    let page = html::run(&report(
-        &sample,
-        &plan,
-        &summary,
-        Some(&crowd),
-        RunOutcome::Violation,
-    ));
+    let page = report(&sample, &plan, &summary, Some(&crowd)).to_html();
     keep("crowd", &page);
     assert_self_contained("crowd", &page);
     assert!(page.contains("Not shown, to save space"));
@@ -301,16 +281,10 @@ fn odd_times_do_no_harm() {
         let judgement = verdict::illegal(operations, "k17", &Value::Int(1));
         let plan = plan(&SHAPE, &sample);
         let summary = summary(&SHAPE, &sample);
-        let report = report(
-            &sample,
-            &plan,
-            &summary,
-            Some(&judgement),
-            RunOutcome::Violation,
-        );
-        let page = html::run(&report);
+        let report = report(&sample, &plan, &summary, Some(&judgement));
+        let page = report.to_html();
         assert_self_contained("odd", &page);
         assert!(!page.contains("NaN") && !page.contains("inf\""));
-        assert!(text::run(&report, false).contains("read k17 → 1"));
+        assert!(report.to_text(Layout::new(false)).contains("read k17 → 1"));
     }
 }

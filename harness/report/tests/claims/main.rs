@@ -5,7 +5,6 @@ mod denied;
 mod evidence;
 mod formats;
 mod html;
-mod order;
 mod overview;
 mod sample;
 mod story;

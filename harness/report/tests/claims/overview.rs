@@ -2,12 +2,12 @@
 
 use serde_json::{Value as Json, json};
 use testimony_checker::promises::losses::{Setting, losses};
-use testimony_checker::{Budget, Verdict, check_recorded};
+use testimony_checker::{Budget, check_recorded};
 use testimony_engine::finding::{Finding, FindingKind, Severity};
 use testimony_engine::{DeclaredExit, InjectionRecord, Nanos, StatusSample};
 use testimony_history::{CompactHistory, ReadOptions, read};
 use testimony_report::text::Layout;
-use testimony_report::{LogFile, LogLine, Report, RunOutcome, recap};
+use testimony_report::{LogFile, LogLine, recap};
 
 use crate::sample::run::{plan, report, summary};
 use crate::sample::{Sample, Shape};
@@ -121,15 +121,10 @@ fn reports_with_status(
     let model = sample.recording.header.model.expect("the header names it");
     let (history, _) = sample.recording.history(model).expect("it pairs");
     let judgement = check_recorded(model, None, &history, &Budget::for_tests());
-    let outcome = match judgement.verdict {
-        Verdict::Illegal(_) => RunOutcome::Violation,
-        _ => RunOutcome::Pass,
-    };
     let mut plan = plan(&SHAPE, &sample);
     let summary = summary(&SHAPE, &sample);
     plan.nodes = 3;
-    let report = report(&sample, &plan, &summary, Some(&judgement), outcome);
-    let mut report = Report::from(&report);
+    let mut report = report(&sample, &plan, &summary, Some(&judgement));
     report.model = model;
     let losses = losses(&CompactHistory::of(model, &history), Setting::default());
     report.detail.to_mut().losses = losses;
@@ -368,8 +363,7 @@ fn a_crash_of_two_nodes_is_told_with_what_came_before_the_first() {
     };
     let plan = plan(&SHAPE, &sample);
     let summary = summary(&SHAPE, &sample);
-    let released = report(&sample, &plan, &summary, None, RunOutcome::Violation);
-    let mut report = Report::from(&released);
+    let mut report = report(&sample, &plan, &summary, None);
     let nodes = vec!["n1".into(), "n3".into()];
     let time = Nanos::from_millis(2_600);
     let crash = Finding::new(FindingKind::Crash, time, nodes, "Both ended.".to_owned());
@@ -395,8 +389,7 @@ fn a_declared_fault_that_ends_the_leader_is_counted_and_told() {
     };
     let plan = plan(&SHAPE, &sample);
     let summary = summary(&SHAPE, &sample);
-    let released = report(&sample, &plan, &summary, None, RunOutcome::Violation);
-    let mut report = Report::from(&released);
+    let mut report = report(&sample, &plan, &summary, None);
     let crash = |millis, text: &str| {
         let time = Nanos::from_millis(millis);
         Finding::new(FindingKind::Crash, time, vec!["n3".into()], text.to_owned())

@@ -1,7 +1,7 @@
 //! Tests of the story and the drawing of events inside a simulated cluster.
 
 use testimony_engine::{Happening, Moment, Nanos};
-use testimony_report::{RunOutcome, RunReport, html, story};
+use testimony_report::Report;
 
 use crate::sample::run::{plan, report, summary};
 use crate::sample::{Shape, make};
@@ -115,15 +115,15 @@ fn stale_read() -> Vec<Moment> {
     ]
 }
 
-fn with_story<T>(moments: &[Moment], say: impl Fn(&RunReport<'_>) -> T) -> T {
+fn with_story<T>(moments: &[Moment], say: impl Fn(&Report<'_>) -> T) -> T {
     let sample = make(&SHAPE);
     let plan = plan(&SHAPE, &sample);
     let summary = summary(&SHAPE, &sample);
-    say(&RunReport {
-        story: moments,
-        injections: &[],
-        ..report(&sample, &plan, &summary, None, RunOutcome::Violation)
-    })
+    let mut report = report(&sample, &plan, &summary, None);
+    let run = report.run.as_mut().expect("it is a run");
+    run.story = moments;
+    run.injections = &[];
+    say(&report)
 }
 
 /// The SVG of a page's space-time diagram, with one tag on each line.
@@ -139,20 +139,20 @@ fn drawing(page: &str) -> String {
 
 #[test]
 fn the_story_is_told_in_sentences() {
-    let told = with_story(&stale_read(), |report| story::sentences(report).join("\n"));
+    let told = with_story(&stale_read(), |report| report.story().join("\n"));
     insta::assert_snapshot!(told);
 }
 
 #[test]
 fn the_drawing_has_a_row_for_everybody_and_an_arrow_for_every_message() {
-    let page = with_story(&stale_read(), html::run);
+    let page = with_story(&stale_read(), |report| report.to_html());
     insta::assert_snapshot!(drawing(&page));
     assert!(page.contains("Every message of that time is drawn."));
 }
 
 #[test]
 fn a_run_without_a_story_has_neither() {
-    let page = with_story(&[], html::run);
+    let page = with_story(&[], |report| report.to_html());
     assert!(!page.contains("What happened"));
 }
 
@@ -185,7 +185,7 @@ fn names_and_values_are_escaped() {
             },
         ),
     ];
-    let page = with_story(&moments, html::run);
+    let page = with_story(&moments, |report| report.to_html());
     assert!(page.contains("alert(1)") && !page.contains("<script"));
 }
 
@@ -200,7 +200,7 @@ fn of_many_messages_heartbeats_are_left_out_first_and_counted() {
         }
     }
     moments.push(ended(5_000, "p0", "read \"x\"", "ok 1"));
-    let page = with_story(&moments, html::run);
+    let page = with_story(&moments, |report| report.to_html());
     assert!(
         page.contains("These messages are not drawn: 160 of kind heartbeat."),
         "{page}"

@@ -17,8 +17,7 @@ pub(crate) struct Cause {
     #[serde(rename = "cause")]
     pub(crate) signature: String,
     pub(crate) count: u64,
-    /// The seed of each run. Files of older releases list only the first few broken and undecided
-    /// seeds.
+    /// The seed of each run. There are fewer than `count` if a file did not list them all.
     pub(crate) seeds: Vec<u64>,
     /// Which of a hunt's first runs failed for this cause.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
@@ -244,8 +243,7 @@ impl Found {
     /// A sort key that is least for the best example. That is a run with no other finding that
     /// shrinking could follow, in the hunt's own lab, and with few operations.
     ///
-    /// Files of older releases lack the operation counts. Among their runs, one with a recording
-    /// ranks first.
+    /// Among the runs whose operations were not counted, one with a recording ranks first.
     fn rank(&self) -> impl Ord {
         let operations = self.operations.unwrap_or(u64::MAX);
         let is_unrecorded = self.folder.is_empty();

@@ -22,15 +22,20 @@ pub(crate) struct Debts {
     /// The table `hunt.at_least`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) at_least: BTreeMap<HuntCount, u64>,
+    /// If present, a pass allows only one thin run in this many.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) thin_share: Option<u64>,
 }
 
 impl Debts {
-    /// Adds the debts and the payments of another shard, or of another attempt at this one. The
-    /// minimums follow from the scenario, and so are equal in both.
+    /// Adds the debts and the payments of another shard, or of another attempt at this one.
     pub(crate) fn add(&mut self, other: &Debts) {
         self.owed.extend(other.owed.iter().cloned());
         self.paid.extend(other.paid.iter().cloned());
         self.has_waited_in_vain |= other.has_waited_in_vain;
+        self.floor = self.floor.max(other.floor);
+        self.at_least.extend(other.at_least.clone());
+        self.thin_share = self.thin_share.and(other.thin_share);
     }
 
     pub(crate) fn unpaid(&self) -> impl Iterator<Item = &Debt> {

@@ -15,13 +15,13 @@ const HUNTS_KEPT: usize = 400;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct HuntRecord {
-    /// When the hunt began. Empty in the results of older releases.
+    /// When the hunt began. Empty if its results do not say, as those of `run` do not.
     pub(crate) started: String,
     pub(crate) commit: Option<String>,
     pub(crate) seeds: Range<u64>,
     /// A fingerprint of each scenario key and option that affected what the hunt tested.
     pub(crate) scope: BTreeMap<String, String>,
-    /// The scenario and the options as one text, for older results that have no `scope`.
+    /// The scenario and the options as one text, for results that have no `scope`.
     pub(crate) subject: String,
     /// How many runs passed or had a finding.
     pub(crate) judged: u64,

@@ -8,7 +8,7 @@ use testimony_engine::hunt::{Control, ControlOutcome};
 use super::Results;
 
 impl Results {
-    /// The outcome of each control that a shard has made. An older release has made none.
+    /// The outcome of each control that a shard has made.
     pub(crate) fn controls(&self) -> BTreeMap<Control, ControlOutcome> {
         let facts = self.hunt_facts();
         facts.map(|facts| facts.controls).unwrap_or_default()

@@ -6,7 +6,7 @@ use testimony_report::{RunOutcome, counted};
 
 use super::Results;
 use crate::campaign::account::cause::Cause;
-use crate::campaign::account::counts::{Counts, add_all, add_to, total};
+use crate::campaign::account::counts::{Counts, add_all, total};
 
 impl Results {
     pub(crate) fn known_causes(&self) -> Vec<Cause> {
@@ -22,18 +22,21 @@ impl Results {
         let mut counts = Counts::new();
         let mut causes_by_entry: BTreeMap<&str, Vec<&Cause>> = BTreeMap::new();
         for account in &self.accounts {
-            // Older releases kept only the counts.
-            if account.known_causes.is_empty() {
-                add_all(&mut counts, &account.known);
-            }
+            add_all(&mut counts, &account.known);
             for cause in &account.known_causes {
                 if let Some(known) = &cause.known {
                     causes_by_entry.entry(&known.entry).or_default().push(cause);
                 }
             }
         }
+
+        // Every shard makes the same first runs, which count only once.
         for (entry, causes) in causes_by_entry {
-            add_to(&mut counts, entry, Cause::count_all(causes));
+            let with_repeats = total(causes.iter().map(|cause| cause.count));
+            let repeats = with_repeats.saturating_sub(Cause::count_all(causes));
+            if let Some(runs) = counts.get_mut(entry) {
+                *runs = runs.saturating_sub(repeats);
+            }
         }
         counts
     }

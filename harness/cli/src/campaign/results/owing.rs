@@ -11,9 +11,6 @@ use crate::campaign::account::counts::total;
 use crate::campaign::account::debts::Debts;
 use crate::campaign::subject::Variety;
 
-/// Before 0.1.7, a hunt did not pass if more than one in this many runs tested too little.
-const OLDER_THIN_SHARE: u64 = 5;
-
 /// A count that is below its minimum.
 pub(super) struct Shortfall {
     what: HuntCount,
@@ -35,20 +32,12 @@ impl Results {
     /// The debts that no judged run has paid. A single shard of several has none, since another may
     /// pay them.
     pub(super) fn unpaid(&self) -> Vec<Debt> {
-        if !self.has_all_shards() {
+        let (true, Some(debts)) = (self.has_all_shards(), self.debts()) else {
             return Vec::new();
-        }
-        if let Some(debts) = self.debts() {
-            let mut unpaid = Vec::from_iter(debts.unpaid().cloned());
-            unpaid.retain(|debt| !matches!(debt, Debt::Fault(kind) if self.leaves_out(*kind)));
-            return unpaid;
-        }
-
-        // An older release has recorded only whether its seeds had faults.
-        let accounts = || self.accounts.iter();
-        let had_none = accounts().any(|account| account.lacks_faults)
-            && accounts().all(|account| account.lacks_faults || account.runs == 0);
-        Vec::from_iter(had_none.then_some(Debt::SomeFault))
+        };
+        let mut unpaid = Vec::from_iter(debts.unpaid().cloned());
+        unpaid.retain(|debt| !matches!(debt, Debt::Fault(kind) if self.leaves_out(*kind)));
+        unpaid
     }
 
     /// Names the unpaid debts, if there are any. A finding ends the runs, which then owe nothing.
@@ -159,19 +148,19 @@ impl Results {
     }
 
     /// How many of the `thin` runs keep the command from passing. Those of a hunt count for
-    /// nothing, but an older release's results have no debts to decide by, and keep their outcome.
+    /// nothing, unless its debts limit their share.
     pub(super) fn decisive_of(&self, thin: u64) -> u64 {
         if self.subject.variety() == Variety::Seeds {
             return thin;
         }
-        if self.debts().is_some() {
+        let Some(share) = self.debts().and_then(|debts| debts.thin_share) else {
             return 0;
-        }
+        };
         let runs = [
             self.count(RunOutcome::Pass),
             self.first_runs_that(true),
             thin,
         ];
-        thin.saturating_sub(total(runs) / OLDER_THIN_SHARE)
+        thin.saturating_sub(total(runs) / share.max(1))
     }
 }

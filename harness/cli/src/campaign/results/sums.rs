@@ -114,7 +114,7 @@ impl Results {
         all
     }
 
-    /// The judged runs by their kinds. `None` if a shard of an older release has not counted them.
+    /// The judged runs by their kinds. `None` if a shard has not counted them.
     pub(crate) fn kinds(&self) -> Option<RunsByKind> {
         let mut all = RunsByKind::default();
         for account in &self.accounts {
@@ -174,7 +174,7 @@ impl Results {
         self.sum(|account| account.virtual_micros) as f64 / 1e6
     }
 
-    /// The facts of the hunt, summed over its shards. `None` for other commands and older releases.
+    /// The facts of the hunt, summed over its shards. `None` if no shard has recorded any.
     pub(crate) fn hunt_facts(&self) -> Option<HuntFacts> {
         let mut shards = self.accounts.iter().flat_map(|account| &account.hunt);
         let mut all = shards.next()?.clone();

@@ -192,7 +192,7 @@ impl<'a> Review<'a> {
             record.scope.clone_from(&facts.scope);
         }
 
-        // Older releases did not count their runs by kind, so fall back on an estimate.
+        // Not all results count their runs by kind: those of `run` never do.
         record.kinds = results
             .kinds()
             .unwrap_or_else(|| results.estimated_kinds(&record));

@@ -27,7 +27,7 @@ pub(crate) struct Reach {
 }
 
 impl Reach {
-    /// `None` unless these are the results of a hunt, by a release that kept its coverage.
+    /// `None` unless these are the results of a hunt that has recorded its coverage.
     pub(super) fn of(results: &Results) -> Option<Self> {
         let facts = results.hunt_facts()?;
         let mut settings: BTreeMap<String, Counts> = BTreeMap::new();

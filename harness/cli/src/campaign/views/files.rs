@@ -47,7 +47,7 @@ pub(crate) struct ResultFiles {
 }
 
 impl ResultFiles {
-    /// A shard of `run` or `simulate` keeps its JSON for `merge`.
+    /// A shard of `run` keeps its JSON for `merge`.
     pub(crate) fn claim_for_shard(out: &Path, shard: Option<Shard>) -> Result<Self, Failure> {
         match shard {
             Some(shard) => ResultFiles::claim(out, &shard.file_name(), None),

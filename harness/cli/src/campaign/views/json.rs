@@ -27,7 +27,7 @@ use crate::files::run_folder::RunFolder;
 use crate::judge::own_coverage::OwnCoverage;
 use crate::judge::rate::Rate;
 
-/// Whether the JSON fields `findings` and `troubles` list runs or causes. Both forms were released.
+/// Whether the JSON fields `findings` and `troubles` list runs or causes.
 #[derive(Clone, Copy)]
 pub(crate) enum ListFormat {
     OfRuns,
@@ -37,7 +37,7 @@ pub(crate) enum ListFormat {
 
 #[derive(Serialize)]
 struct ResultsJson<'a> {
-    /// `hunt`, `run` or `simulate`.
+    /// `hunt` or `run`.
     command: Method,
     /// The name of the system.
     target: &'a str,

@@ -1,25 +1,12 @@
-//! Results as a list with one line for each run or cause, as `run` and `simulate` print them.
+//! Results as a list with one line for each cause, as `run` and `merge` print them.
 
 use std::fmt::Write;
 
 use testimony_report::{RunOutcome, counted};
 
 use crate::campaign::results::Results;
-use crate::campaign::subject::Method;
 
 impl Results {
-    /// A line for each violation, then the sum.
-    pub(crate) fn to_list(&self) -> String {
-        let mut text = String::new();
-        for found in self.findings.values() {
-            let _ = writeln!(text, "{found}");
-        }
-        for (seed, why) in &self.troubles {
-            let _ = writeln!(text, "seed {seed}: {why}");
-        }
-        text + &self.headline() + "\n"
-    }
-
     /// A line for each cause and for what is missing, then the sum.
     pub(crate) fn to_text(&self) -> String {
         let mut text = String::new();
@@ -64,11 +51,11 @@ impl Results {
 
     /// Says how many runs were made, such as "20 seeds and 1 first run".
     fn describe_run_count(&self) -> String {
-        let unit = match self.subject.method {
-            Method::Simulate => "seed",
-            // The summary's count of runs includes the first runs, and this does not.
-            _ if self.clean_first_runs() > 0 => "seed",
-            Method::Run | Method::Hunt => "run",
+        // The summary's count of runs includes the first runs, and this does not.
+        let unit = if self.clean_first_runs() > 0 {
+            "seed"
+        } else {
+            "run"
         };
         let mut text = counted(self.runs(), unit);
         let failed_first_runs = self.first_runs_that(false);
@@ -81,21 +68,9 @@ impl Results {
     /// Says how many operations were made, and how long that took.
     fn describe_work_done(&self) -> String {
         let operations = counted(self.operations(), "operation");
+        let faults = counted(self.faults(), "fault");
+        let lab = &self.subject.lab;
         let seconds = self.seconds;
-        match self.subject.method {
-            Method::Simulate => {
-                let virtual_seconds = self.virtual_seconds();
-                let speedup = virtual_seconds / seconds.max(f64::MIN_POSITIVE);
-                format!(
-                    "{operations} in {virtual_seconds:.0} s of virtual time, {seconds:.1} s of \
-                     real time ({speedup:.0} times as fast)"
-                )
-            }
-            Method::Run | Method::Hunt => {
-                let faults = counted(self.faults(), "fault");
-                let lab = &self.subject.lab;
-                format!("{operations} and {faults} in the {lab} lab, {seconds:.1} s")
-            }
-        }
+        format!("{operations} and {faults} in the {lab} lab, {seconds:.1} s")
     }
 }

@@ -357,13 +357,10 @@ impl Review<'_> {
             rows.extend(never_rows(reach, self.caller()));
             rows.extend(reach.unexplored().map(|words| row("unexplored", words)));
         }
-        let older = self.results.sum(|account| account.hunt.is_none().into());
-        if older > 0 && self.results.subject.variety() == Variety::Drawn {
-            let shards = counted(older, "shard");
-            rows.push(row(
-                "not recorded",
-                format!("the coverage of {shards} of an older release"),
-            ));
+        let unrecorded = self.results.sum(|account| account.hunt.is_none().into());
+        if unrecorded > 0 && self.results.subject.variety() == Variety::Drawn {
+            let shards = counted(unrecorded, "shard");
+            rows.push(row("not recorded", format!("the coverage of {shards}")));
         }
         rows
     }

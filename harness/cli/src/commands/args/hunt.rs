@@ -16,10 +16,6 @@ pub(crate) struct HuntArguments {
     /// [default: 10m, or no limit with --seeds]
     #[arg(long = "for", value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub(crate) duration: Option<Duration>,
-    /// Stop after this many seeds, over all shards.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    #[arg(hide = true, conflicts_with = "seeds")]
-    pub(crate) runs: Option<u64>,
     /// Mark each finding as new, ongoing or gone, by an earlier hunt's results.json or its folder,
     /// and go on with the lengths of runs at which it stopped; may be repeated.
     #[arg(long, value_name = "FILE", help_heading = heading::OUTPUT)]
@@ -52,7 +48,7 @@ impl HuntArguments {
             },
             None => SeedRange {
                 first: self.seed,
-                count: self.runs,
+                count: None,
             },
         }
     }

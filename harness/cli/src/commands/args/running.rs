@@ -138,63 +138,6 @@ impl Deref for RunArguments {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct SimulateArguments {
-    /// A scenario, which the options override. [default: scenario.toml, unless a target or bug is
-    /// named]
-    pub(crate) scenario: Option<PathBuf>,
-    /// The system to test, as NAME or NAME:MODE; `testimony targets` lists them. [default: raft]
-    #[arg(long)]
-    pub(crate) target: Option<String>,
-    /// Run the seeds from A to B-1, or the first B.
-    #[arg(long, value_name = "A..B", default_value = "0..100", value_parser = parse_seeds)]
-    pub(crate) seeds: std::ops::Range<u64>,
-    /// Run every N-th seed, starting with the K-th (from 1), to spread seeds over machines; `auto`
-    /// asks the scheduler. See `testimony manual campaigns`.
-    #[arg(long, value_name = "K/N", value_parser = parse_shard, help_heading = heading::SEARCH)]
-    pub(crate) shard: Option<Shard>,
-    /// The virtual time under faults. [default: 60s]
-    #[arg(long, value_parser = humantime::parse_duration)]
-    pub(crate) time: Option<Duration>,
-    /// How many nodes. [default: 5]
-    #[arg(long, help_heading = heading::TARGET)]
-    pub(crate) nodes: Option<u32>,
-    #[arg(long, value_delimiter = ',', help = nemesis_help())]
-    pub(crate) nemesis: Option<Vec<String>>,
-    /// The operations, such as `register`, `queue` or `txn`. [default: kv]
-    #[arg(long)]
-    pub(crate) workload: Option<String>,
-    #[command(flatten)]
-    pub(crate) property_args: PropertyArgs,
-    /// How many clients call at a time. [default: 10]
-    #[arg(long, help_heading = heading::TARGET)]
-    pub(crate) clients: Option<u32>,
-    /// Operations per virtual second, over all clients. [default: 200]
-    #[arg(long, help_heading = heading::TARGET)]
-    pub(crate) rate: Option<u32>,
-    /// Plant a bug, and select the faults and workload that expose it.
-    #[arg(long)]
-    pub(crate) bug: Option<String>,
-    /// Continue after a run has failed.
-    #[arg(long)]
-    pub(crate) keep_going: bool,
-    /// How many runs to simulate at a time. [default: one per core]
-    #[arg(long, help_heading = heading::SEARCH)]
-    pub(crate) jobs: Option<usize>,
-    /// Keep the folders of this many failed runs; for the others, print a command that repeats
-    /// them.
-    #[arg(long, value_name = "N", default_value_t = 10, help_heading = heading::OUTPUT)]
-    pub(crate) keep: usize,
-    /// Keep the folder of every run here. [default: only the first failed runs, in `runs`]
-    #[arg(long, value_name = "DIR", help_heading = heading::OUTPUT)]
-    pub(crate) out: Option<PathBuf>,
-    /// Print one JSON object instead of text.
-    #[arg(long, help_heading = heading::OUTPUT)]
-    pub(crate) json: bool,
-    #[command(flatten)]
-    pub(crate) limits: Limits,
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct ClientArguments {
     /// Lose and delay the program's messages, and compare its answers with what happened.
     #[arg(long, required = true)]

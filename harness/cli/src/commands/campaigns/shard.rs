@@ -17,7 +17,6 @@ use crate::campaign::cluster::job::{REGRESSIONS_TEXT, SCENARIO_TEXT};
 use crate::campaign::cluster::log::{self, Frame, ShardEnd};
 use crate::campaign::regressions;
 use crate::campaign::results::Results;
-use crate::campaign::subject::Method;
 use crate::campaign::workers::bound_to_this_thread;
 use crate::commands::args::ShardArguments;
 use crate::commands::terminal;
@@ -125,15 +124,8 @@ fn start(arguments: &ShardArguments, scratch: &Path, output: File) -> Result<Chi
         .arg("--failure-file")
         .arg(scratch.join(stored::FILE));
     command.args([subcommand, "--shard", &arguments.shard.to_string()]);
+    command.arg("--out").arg(scratch.join("runs"));
     unpack_regressions(&mut command, scratch)?;
-
-    // With `--out`, `simulate` would keep every run. So it runs in the scratch folder instead,
-    // since it needs no file of the user's.
-    if subcommand == Method::Simulate.name() {
-        command.current_dir(scratch);
-    } else {
-        command.arg("--out").arg(scratch.join("runs"));
-    }
 
     command.args(&words[1..]).env_remove(SCENARIO_TEXT);
     // A job that is submitted from GitHub inherits this, and has no step to annotate.

@@ -38,7 +38,7 @@ struct DryRunJson<'a> {
 
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     arguments.warn_of_time_limit();
-    let path = arguments.choice().scenario();
+    let path = arguments.chosen_scenario();
     let mut draft = scenario_file::over(path.as_deref(), arguments.draft()?)?;
     scenario_file::require_system(&draft)?;
     if let Some(seeds) = &arguments.seeds {

@@ -66,7 +66,7 @@ pub(super) fn folders_of_hunt(arguments: &HuntArguments) -> Vec<PathBuf> {
 fn shared_folders(arguments: &SharedArguments) -> Vec<PathBuf> {
     let mut folders = vec![arguments.storage.out.clone()];
     folders.extend(arguments.junit.as_deref().map(folder_at));
-    folders.extend(arguments.choice().scenario().as_deref().map(folder_at));
+    folders.extend(arguments.chosen_scenario().as_deref().map(folder_at));
     folders
 }
 
@@ -107,7 +107,7 @@ fn refused(error: &std::io::Error, words: &[OsString]) -> Result<u8, Failure> {
 
 /// The lab that `run` would use. `None` for invalid arguments, whose error the run reports later.
 fn lab_of(arguments: &RunArguments) -> Option<String> {
-    let scenario = arguments.choice().scenario();
+    let scenario = arguments.chosen_scenario();
     let (draft, _) =
         scenario_file::as_written(scenario.as_deref(), arguments.draft().ok()?).ok()?;
     let name = target_name(&draft);

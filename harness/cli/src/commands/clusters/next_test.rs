@@ -19,7 +19,7 @@ pub(super) fn after_dry_run(arguments: &RunArguments, plan: &Plan) -> Option<Nex
     if has_client && arguments.has_only_scenario() {
         return Some(NextStep::on(
             "client --check",
-            &arguments.choice().scenario()?,
+            &arguments.chosen_scenario()?,
         ));
     }
     on_same_system("run", arguments, plan).map(without_faults)
@@ -90,7 +90,7 @@ fn as_option(duration: Duration) -> String {
 /// Builds a `command` that tests the same system as `arguments` do. `None` if they name a stored
 /// plan, which stands for one run.
 fn on_same_system(command: &str, arguments: &SharedArguments, plan: &Plan) -> Option<NextStep> {
-    let mut step = match arguments.choice().scenario() {
+    let mut step = match arguments.chosen_scenario() {
         Some(path) if scenario_file::is_plan(&path) => return None,
         Some(path) => NextStep::on(command, &path),
         None => NextStep::new(command.to_owned()),

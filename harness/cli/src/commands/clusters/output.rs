@@ -115,7 +115,7 @@ impl Output {
             command(
                 &step
                     .annotations
-                    .push_text(seed, run.case.outcome, run.annotation.clone()),
+                    .push(seed, run.case.outcome, run.annotation.clone()),
             );
             for warning in &run.warnings {
                 command(&github::warning(warning));

@@ -2,7 +2,6 @@
 
 use testimony_report::RunOutcome;
 
-use crate::answer::NextStep;
 use crate::commands::args::ReportArguments;
 use crate::commands::terminal;
 use crate::files::browser;
@@ -17,7 +16,7 @@ pub(crate) fn run(arguments: &ReportArguments) -> Result<RunOutcome, Failure> {
     check_model_program(&folder)?;
     let mut decided = DecidedRun::load(folder, &arguments.limits)?;
     decided.write();
-    terminal::verdict(&(decided.text() + &NextStep::line_of(decided.next().as_ref())));
+    terminal::conclude(arguments.format, &decided.text(), &decided.answer());
     if let Some(page) = decided.page()
         && arguments.open
     {

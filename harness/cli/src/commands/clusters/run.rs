@@ -47,8 +47,8 @@ const TIME_SAMPLED: Duration = Duration::from_secs(60);
 /// One run, or one for each seed and interleaving.
 pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
     let mut output = Output::new("run", arguments)?;
-    let scenario = arguments.choice().scenario();
-    arguments.choice().remark();
+    let scenario = arguments.chosen_scenario();
+    arguments.remark_on_scenario();
     let mut draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
     scenario_file::require_system(&draft)?;
     ask_client(&mut draft, scenario.as_deref(), &arguments.overrides);
@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &RunArguments) -> Result<RunOutcome, Failure> {
 
 /// One of the command's plans, for finding mistakes before a campaign is submitted.
 pub(crate) fn sample(arguments: &RunArguments) -> Result<Plan, Failure> {
-    let scenario = arguments.choice().scenario();
+    let scenario = arguments.chosen_scenario();
     let draft = scenario_file::over(scenario.as_deref(), arguments.draft()?)?;
     scenario_file::require_system(&draft)?;
     let seeds = seeds(arguments, &draft);

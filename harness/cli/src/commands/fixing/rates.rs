@@ -46,8 +46,8 @@ pub(super) struct Measured {
     /// The rate's 95 % interval. It is stored only for other readers of the file.
     #[serde(default)]
     interval: [f64; 2],
-    /// For each occurrence that all red runs had, how many of the counted runs had it. Releases
-    /// before 0.1.6 did not count that.
+    /// For each occurrence that all red runs had, how many of the counted runs had it. `None` if
+    /// that was not counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) runs_with: Option<RunsWith>,
 }

@@ -37,7 +37,7 @@ pub(crate) fn files(folder: &Path, plan: &Plan) -> Vec<LogFile> {
 }
 
 /// The lines that a node wrote between two times, without those that only log a request, or a
-/// probe of ours. Older runs did not note when, and have none.
+/// probe of ours. There are none unless the lab has noted when the logs grew.
 pub(super) fn lines(
     folder: &Path,
     files: &[LogFile],

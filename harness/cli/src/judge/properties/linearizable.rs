@@ -38,12 +38,10 @@ impl Check for Linearizability {
             Verdict::Linearizable(_) => judge_across_keys(&mut detailed, file, limits),
             Verdict::Illegal(counterexample) if !limits.verdict_only => {
                 if detailed.judgement.partitions > 1 && counterexample.key.is_some() {
-                    let log = &mut detailed.shrink_log;
                     detailed.keys = limits.search_after_verdict(|budget| {
                         CheckedKeys::choose_simplest(
                             counterexample,
                             &mut detailed.preface,
-                            log,
                             file,
                             test_certainty,
                             budget,
@@ -124,12 +122,12 @@ fn judge_each_key(file: &HistoryFile, limits: &Limits) -> DetailedJudgement {
         deadline.flag().store(true, Ordering::Relaxed);
     }
     if limits.verdict_only || limits.skips_examination || !decision.is_illegal() {
-        return DetailedJudgement::conclude(decision, false, seconds);
+        return DetailedJudgement::conclude(decision, seconds);
     }
     deadline.restart(limits.time_to_explain(seconds, file.history.len()));
     thread::scope(|scope| {
         let examining = scope.spawn(|| examined(file, limits));
-        let mut detailed = DetailedJudgement::conclude(decision, limits.logs_shrinking, seconds);
+        let mut detailed = DetailedJudgement::conclude(decision, seconds);
         let examination = examining
             .join()
             .unwrap_or_else(|panic| resume_unwind(panic));

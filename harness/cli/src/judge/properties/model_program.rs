@@ -77,8 +77,7 @@ impl Check for CustomModel {
         let (budget, _deadline) = limits.start();
         let history = file.history.expand();
         let decision = self.model.decide(&history, &budget);
-        let detailed =
-            DetailedJudgement::conclude(decision, limits.logs_shrinking, watch.seconds());
+        let detailed = DetailedJudgement::conclude(decision, watch.seconds());
         if let Some(found) = detailed.judgement.verdict.counterexample() {
             file.recall(&as_recorded(found, file));
         }

@@ -57,8 +57,7 @@ impl Check for ModelOfTest {
         let mut detailed =
             DetailedJudgement::new(check_recorded(Model::Own, None, &history, &budget), 0.0);
         let decided = (self.decide)(&history, &budget, &mut |decision| {
-            detailed =
-                DetailedJudgement::conclude(decision, limits.logs_shrinking, watch.seconds());
+            detailed = DetailedJudgement::conclude(decision, watch.seconds());
         });
         if let Err(why) = decided {
             self.failure.get_or_init(|| why);

@@ -203,7 +203,7 @@ fn a_job_is_only_printed_if_that_is_asked_for_and_a_mistake_or_a_secret_is_refus
         ("run SCENARIO", "--seeds"),
         ("run SCENARIO --seeds 6", "too few for 7 shards"),
         ("hunt SCENARIO --shard=1/2", "cannot have --shard"),
-        ("simulate --bug nonsense", "nonsense"),
+        ("run --lab sim --seeds 7 --bug nonsense", "nonsense"),
         ("hunt SCENARIO --set TOKEN=hush-hush", "holds a secret"),
     ] {
         let refused = answer(campaign(here, &format!("--on slurm --shards 7 -- {words}")));

@@ -103,7 +103,7 @@ fn the_simulator_sees_two_leaders_without_its_audit() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let scenario = "target = 'multi-paxos'\nbug = 'paxos-reused-round'\nsim.audit = false";
     file(folder.path(), SCENARIO, scenario);
-    let seed = "simulate scenario.toml --seeds 0..1 --time 15s --rate 20 --keep 0";
+    let seed = "run --lab sim --seeds 0..1 --time 15s --rate 20 --shard 1/1";
     typed(folder.path(), seed)
         .exits_with(1)
         .says(&["two-leaders: n1 and n3 both led in term"]);

@@ -35,14 +35,14 @@ fn a_hunt_runs_each_offered_workload_and_owes_its_operations() {
         return;
     };
     let hunt = |more: &str| {
-        let line = format!("hunt --seed 0 --jobs 1 --no-shrink {more}");
+        let line = format!("hunt --jobs 1 --no-shrink {more}");
         typed(folder.path(), &line)
     };
-    hunt("--runs 3").exits_with(1).says(&["dequeue"]);
-    hunt("--runs 1")
+    hunt("--seeds 3").exits_with(1).says(&["dequeue"]);
+    hunt("--seeds 1")
         .exits_with(4)
         .says(&["no judged run had a completed `dequeue`"]);
-    hunt("--runs 1 --workload register")
+    hunt("--seeds 1 --workload register")
         .exits_with(0)
         .says(&["not tested dequeue, enqueue, which the client offers"]);
 }
@@ -52,7 +52,7 @@ fn a_hunt_refuses_an_operation_that_no_workload_can_call() {
     let Some(folder) = offering("none", "read write enqueue") else {
         return;
     };
-    typed(folder.path(), "hunt --runs 1")
+    typed(folder.path(), "hunt --seeds 1")
         .exits_with(2)
         .complains(&["the client offers `enqueue`", "--workload"]);
 }

@@ -135,7 +135,7 @@ fn a_refused_system_call_is_named_and_a_hunt_goes_on_without_power_losses() {
     let broken = typed(at, "run --nemesis power-loss").exits_with(4);
     broken.complains(&["the lab refused io_uring_setup"]);
 
-    let hunt = typed(at, "hunt --runs 3 --nemesis kill-all,power-loss").exits_with(0);
+    let hunt = typed(at, "hunt --seeds 3 --nemesis kill-all,power-loss").exits_with(0);
     hunt.says(&["power-loss, which cannot follow the system's calls of io_uring_setup"]);
 }
 

@@ -77,7 +77,7 @@ fn writes_that_were_missing_and_then_overwritten_may_shrink_to_lost_writes() {
             continue;
         }
         typed(at, "shrink runs/latest --jobs 1 --tries 1").exits_with(1);
-        let shrunk = typed(at, "explain runs/latest");
+        let shrunk = typed(at, "report runs/latest --verbose");
         losses += usize::from(shrunk.stdout.contains("writes were lost"));
     }
     assert!(losses > 0, "no run shrank to one with lost writes");

@@ -13,8 +13,6 @@ use crate::words::phrase;
 
 /// A wrong answer or a finding about nodes, as a list of many runs keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub struct Violation {
     /// The name of a property or of a finding, such as `linearizability` or `crash`.
     pub kind: String,
@@ -33,7 +31,6 @@ impl Violation {
 
 impl Report<'_> {
     /// Whether the run has judged bare majorities after its faults, and has no other finding.
-    #[doc(hidden)]
     pub fn has_judged_majorities(&self) -> bool {
         if self.signature().is_some() {
             return self.finding().and_then(Finding::symptom) == Some(Symptom::OutsideMajority);
@@ -58,7 +55,6 @@ impl Report<'_> {
 
     /// The violations that may each have a cause of their own: the run's [cause](Self::cause), and
     /// its first finding. Later findings mostly follow from the first.
-    #[doc(hidden)]
     pub fn separate_violations(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
         if self.counterexample().is_some()
@@ -80,7 +76,6 @@ impl Report<'_> {
     }
 
     /// The signatures of all violations in the report, including those that follow from another.
-    #[doc(hidden)]
     pub fn signatures(&self) -> BTreeSet<String> {
         let findings = self.findings().filter(|finding| finding.is_violation());
         let mut signatures = BTreeSet::from_iter(findings.map(|finding| finding.cause.clone()));
@@ -92,7 +87,6 @@ impl Report<'_> {
 
     /// The signatures of the findings about nodes that came before the run's wrong answer, if that
     /// gives the run its signature. Any other signature is that of the first finding.
-    #[doc(hidden)]
     pub fn preceding_signatures(&self) -> BTreeSet<String> {
         let found = match self.counterexample() {
             Some(found) if self.is_about_an_answer() => found,
@@ -162,7 +156,6 @@ impl Report<'_> {
 
 /// The finding as a phrase to follow the system's name in a title.
 pub(crate) fn claim(finding: Option<&Finding>) -> &'static str {
-    // A caller of the released `RunReport` may declare a violation without giving a finding.
     let Some(finding) = finding else {
         return "did not recover";
     };

@@ -36,7 +36,6 @@ struct Overtaking<'a> {
 
 impl Report<'_> {
     /// The index of the hold that the report names, among [`holds`](super::RunFacts::holds).
-    #[doc(hidden)]
     pub fn named_hold(&self) -> Option<usize> {
         let operations = self.operations_of_story();
         Some(self.likeliest_hold(&operations)?.index)
@@ -62,7 +61,6 @@ impl Report<'_> {
     }
 
     /// The holds that began before the finding had shown.
-    #[doc(hidden)]
     pub fn holds_before_finding(&self) -> &[ThreadHold] {
         let holds = self.run.as_ref().map_or(&[][..], |run| run.holds);
         let returns = self.numbered_operations().into_iter();

@@ -20,7 +20,6 @@ const KEYWORDS: [&str; 14] = [
 
 /// A file of a node's output.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct LogFile {
     /// The node that wrote the file.
     pub node: String,
@@ -30,7 +29,6 @@ pub struct LogFile {
 
 /// A line that a node wrote.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct LogLine {
     /// When the line was first seen in its file.
     pub time_ns: u64,
@@ -40,7 +38,6 @@ pub struct LogLine {
 
 /// One step on the way to a violation.
 #[derive(Clone, Debug, Serialize)]
-#[non_exhaustive]
 pub struct Step {
     /// When the step happened.
     pub time_ns: u64,
@@ -55,7 +52,6 @@ pub struct Step {
     pub log: Vec<LogLine>,
     /// The number of the injection that begins with this step, if the story has chosen it as a
     /// likely cause, and not only because it was in effect.
-    #[doc(hidden)]
     #[serde(skip)]
     pub injection: Option<u64>,
 }

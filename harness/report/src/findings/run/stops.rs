@@ -12,7 +12,6 @@ const VALUE_MAX: usize = 40;
 
 /// A row of the counterexample's table.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct NumberedOperation {
     /// The operation's number in the counterexample's table, from 1.
     pub number: usize,

@@ -25,13 +25,6 @@ struct Held {
 }
 
 impl Annotations {
-    /// The annotation to print now for a run; empty if the run passed, or if it may exceed the
-    /// limit.
-    pub fn push(&mut self, report: &Report<'_>) -> String {
-        let seed = report.run.as_ref().map_or(0, |run| run.plan.seed);
-        self.push_text(seed, report.outcome(), report.to_annotation())
-    }
-
     /// As [`Annotations::push`], of a run that broke off before there was anything to judge.
     pub fn lose(&mut self, seed: u64, error: &str) -> String {
         let command = command(
@@ -39,11 +32,12 @@ impl Annotations {
             &format!("Testimony: seed {seed} was not tested"),
             error,
         );
-        self.push_text(seed, RunOutcome::Broken, command)
+        self.push(seed, RunOutcome::Broken, command)
     }
 
-    /// As [`Annotations::push`], of a run whose [`Report::to_annotation`] is at hand.
-    pub fn push_text(&mut self, seed: u64, outcome: RunOutcome, command: String) -> String {
+    /// Takes a run's [`Report::to_annotation`], and returns what to print now. That is empty if the
+    /// run passed, or if its annotation may exceed the limit.
+    pub fn push(&mut self, seed: u64, outcome: RunOutcome, command: String) -> String {
         if command.is_empty() || self.printed + 1 < SHOWN {
             self.printed += usize::from(!command.is_empty());
             return command;

@@ -13,7 +13,6 @@ const ROWS_MAX: usize = 50;
 impl CampaignPage {
     /// A summary of the campaign in GitHub's Markdown. It omits the circumstances that failing runs
     /// share, because those quote the nodes' logs, and more people can read a step's summary.
-    #[doc(hidden)]
     pub fn to_markdown(&self) -> String {
         let mut out = heading(self.outcome, &self.title());
         let _ = writeln!(out, "{}\n", plain(&self.what));

@@ -25,19 +25,16 @@ impl Layout {
 
     /// Whether a report has only what its outcome needs, and a violation at most 35 lines.
     #[must_use]
-    #[doc(hidden)]
     pub fn brief(self, is_brief: bool) -> Self {
         Layout { is_brief, ..self }
     }
 
     /// Whether details are left out.
-    #[doc(hidden)]
     pub fn is_brief(self) -> bool {
         self.is_brief
     }
 
     /// The lines that a violation may take beside `other_lines`; `None` if there is no limit.
-    #[doc(hidden)]
     pub fn room_beside(self, other_lines: usize) -> Option<usize> {
         self.is_brief.then(|| LINES_MAX.saturating_sub(other_lines))
     }

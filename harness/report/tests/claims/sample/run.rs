@@ -11,7 +11,7 @@ use testimony_engine::{
     RunSummary, Selector, Trouble, WorkloadKind, WorkloadParams,
 };
 use testimony_history::{Event, Kind, Process};
-use testimony_report::{RunOutcome, RunReport, Timings};
+use testimony_report::{Report, RunFacts, Timings};
 
 use super::{Sample, Shape};
 
@@ -121,29 +121,19 @@ pub(crate) fn report<'a>(
     plan: &'a Plan,
     summary: &'a RunSummary,
     judgement: Option<&'a Judgement>,
-    outcome: RunOutcome,
-) -> RunReport<'a> {
-    RunReport {
-        plan,
-        summary,
-        judgement,
-        examination: None,
-        outcome,
-        events: &sample.recording,
-        injections: &sample.injections,
-        status: &sample.status,
-        story: &[],
+) -> Report<'a> {
+    let mut run = RunFacts::new(plan, summary);
+    run.injections = &sample.injections;
+    run.status = &sample.status;
+    Report {
+        name: "runs/20260131T120000Z-raft-7".to_owned(),
         timings: Some(Timings {
             parse: 0.0123,
             check: 0.456,
             explain: 0.0007,
         }),
-        deaths: &[],
-        unavailable: None,
-        stopped_early: None,
-        invariant: None,
-        costs: None,
-        folder: "runs/20260131T120000Z-raft-7".to_owned(),
+        run: Some(run),
         command: "testimony run runs/20260131T120000Z-raft-7/plan.toml".to_owned(),
+        ..Report::new(&sample.recording, plan.model(), judgement)
     }
 }

@@ -26,13 +26,6 @@ pub(crate) const HUNT: &str = "Examples:
 
 More: testimony manual hunt, nightly or triggers";
 
-pub(crate) const SIMULATE: &str = "Examples:
-  testimony simulate --seeds 200
-  testimony simulate --target multi-paxos --seeds 0..1000 --shard 1/4 --json
-  testimony simulate --bug half-quorum
-
-More: testimony manual simulation";
-
 pub(crate) const MERGE: &str = "Examples:
   testimony merge part-1.json part-2.json
   testimony merge downloaded-shards --out campaign
@@ -88,15 +81,11 @@ pub(crate) const PACK: &str = "Examples:
 
 More: testimony manual fixing";
 
-pub(crate) const EXPLAIN: &str = "Examples:
-  testimony explain runs/latest
-  testimony explain history.edn --key 3
-  testimony explain history.jsonl --shrinking
-
-More: testimony manual report or staleness";
-
 pub(crate) const REPORT: &str = "Examples:
-  testimony report runs/latest --open";
+  testimony report runs/latest --open
+  testimony report runs/latest --verbose --time-limit 10m
+
+More: testimony manual report";
 
 pub(crate) const CONVERT: &str = "Examples:
   testimony convert history.edn history.jsonl

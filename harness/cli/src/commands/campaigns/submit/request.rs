@@ -14,10 +14,8 @@ use testimony_report::counted;
 use crate::campaign::cluster::folder::LOGS;
 use crate::campaign::cluster::job::{EngineKind, Job, KubernetesOptions, SlurmOptions};
 use crate::campaign::regressions;
-use crate::commands::args::{
-    Arguments, CampaignArguments, Command, HuntArguments, RunArguments, SimulateArguments,
-};
-use crate::commands::clusters::{hunt, run, simulate};
+use crate::commands::args::{Arguments, CampaignArguments, Command, HuntArguments, RunArguments};
+use crate::commands::clusters::{hunt, run};
 use crate::files::run_folder::utc_now;
 use crate::running::secrets;
 use crate::shell::failure::Failure;
@@ -144,7 +142,7 @@ fn slurm_options(arguments: &CampaignArguments, folder: &Path) -> Result<SlurmOp
 /// Validates the shards' command, and adds the options that all shards need: `--keep-going`, and a
 /// common first seed for a hunt.
 fn prepare_for_sharding(words: &mut Vec<String>) -> Result<ShardCommand, Failure> {
-    const WRONG_SUBCOMMAND: &str = "what follows `--` must begin with run, hunt or simulate";
+    const WRONG_SUBCOMMAND: &str = "what follows `--` must begin with run or hunt";
 
     if let Some(option) = option_names(words).find(|name| NOT_FOR_SHARDS.contains(name)) {
         return refuse(&format!(
@@ -152,14 +150,13 @@ fn prepare_for_sharding(words: &mut Vec<String>) -> Result<ShardCommand, Failure
         ));
     }
     let subcommand = words.first().map(String::as_str);
-    if !matches!(subcommand, Some("run" | "hunt" | "simulate")) {
+    if !matches!(subcommand, Some("run" | "hunt")) {
         return refuse(WRONG_SUBCOMMAND);
     }
 
     let command = match parse_command_line(words)?.command {
         Command::Run(arguments) => sharded_run(&arguments)?,
         Command::Hunt(arguments) => sharded_hunt(&arguments, words)?,
-        Command::Simulate(arguments) => sharded_simulation(&arguments)?,
         _ => return refuse(WRONG_SUBCOMMAND),
     };
 
@@ -192,7 +189,7 @@ fn sharded_run(arguments: &RunArguments) -> Result<ShardCommand, Failure> {
     let ranges = arguments.seeds.iter().chain(&arguments.interleavings);
     Ok(ShardCommand {
         plan: run::sample(arguments)?,
-        scenario: arguments.choice().scenario(),
+        scenario: arguments.chosen_scenario(),
         runs: ranges
             .map(|range| range.end - range.start)
             .reduce(u64::saturating_mul),
@@ -217,17 +214,6 @@ fn sharded_hunt(
         runs: seeds.count,
         config_overrides: arguments.overrides.variables.clone(),
         tries_regressions: !arguments.no_regressions,
-    })
-}
-
-/// Validates a `simulate` command.
-fn sharded_simulation(arguments: &SimulateArguments) -> Result<ShardCommand, Failure> {
-    Ok(ShardCommand {
-        plan: simulate::sample(arguments)?,
-        runs: Some(arguments.seeds.end - arguments.seeds.start),
-        scenario: arguments.choice().scenario(),
-        config_overrides: Vec::new(),
-        tries_regressions: false,
     })
 }
 

@@ -38,7 +38,7 @@ impl<'a> LabChoice<'a> {
         is_in_namespaces: bool,
     ) -> Result<Self, Failure> {
         let seed = arguments.seed_range().first;
-        let scenario = arguments.choice().scenario();
+        let scenario = arguments.chosen_scenario();
         let command_line_settings = Scenario {
             seed,
             ..arguments.draft()?

@@ -1,4 +1,4 @@
-//! Estimates the kinds of the runs of a hunt by release 0.1.4 or earlier, which counted none.
+//! Estimates the kinds of the runs in results that have counted none, such as those of `run`.
 
 use std::ops::Range;
 
@@ -9,12 +9,12 @@ use super::Results;
 use crate::campaign::account::kinds::{RunKind, RunsByKind};
 use crate::campaign::account::record::HuntRecord;
 
-/// The key of a hunt's scope by which those releases noted a fixed length.
+/// The key of a hunt's scope that notes a fixed length where no kinds were counted.
 const FIXED_TIME: &str = "whether time is set";
 
 impl Results {
-    /// Estimates how many runs of each kind a hunt had, if its release did not count them. `hunt`
-    /// is this hunt, or an earlier one that it remembers.
+    /// Estimates how many runs of each kind a hunt had, if it did not count them. `hunt` is
+    /// this hunt, or an earlier one that it remembers.
     ///
     /// Each finding is assumed to need the longest runs, and breakpoints if this hunt had any.
     pub(crate) fn estimated_kinds(&self, hunt: &HuntRecord) -> RunsByKind {
