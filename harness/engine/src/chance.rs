@@ -70,7 +70,7 @@ impl<S: Rng> Chance<S> {
     }
 
     /// The same as [`log_uniform`](Self::log_uniform), for smaller numbers.
-    pub fn log_uniform_u32(&mut self, min: u32, max: u32) -> u32 {
+    pub(crate) fn log_uniform_u32(&mut self, min: u32, max: u32) -> u32 {
         u32::try_from(self.log_uniform(min.into(), max.into())).unwrap_or(max)
     }
 

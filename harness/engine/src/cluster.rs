@@ -2,7 +2,7 @@
 
 pub(crate) mod damage;
 pub(crate) mod disk;
-pub mod node;
-pub mod place;
-pub mod site;
-pub mod status;
+pub(crate) mod node;
+pub(crate) mod place;
+pub(crate) mod site;
+pub(crate) mod status;

@@ -131,12 +131,12 @@ pub struct Conductor {
 }
 
 impl Conductor {
-    /// Creates the state machine that drives the test run `spec`: it makes client calls, injects
+    /// Creates the state machine that drives the run of a plan: it makes client calls, injects
     /// faults, heals them, and finally reads all data. The run begins with [`Signal::Started`].
-    pub fn new(spec: &Plan) -> Self {
+    pub fn new(given: &Plan) -> Self {
         // The monitor may require more time for recovery, so it comes with an adjusted plan.
-        let (plan, monitor) = &monitoring::prepare(spec);
-        let settings = &spec.keys;
+        let (plan, monitor) = &monitoring::prepare(given);
+        let settings = &given.keys;
 
         Conductor {
             // What to run.
@@ -154,21 +154,21 @@ impl Conductor {
             real_time: None,
 
             // Which calls the clients make.
-            workload: spec.generator(),
-            has_program: spec.workload_program().is_some(),
-            processes: Processes::new(spec),
-            calls: Calls::new(spec), // Is `None` unless the plan lists the calls.
+            workload: given.generator(),
+            has_program: given.workload_program().is_some(),
+            processes: Processes::new(given),
+            calls: Calls::new(given), // Is `None` unless the plan lists the calls.
             updates_until: settings.updates_until,
             is_quiet: false, // From `updates_until` on, the clients only read.
 
             // How fast they make them.
-            pace: Pace::new(plan),   // Spaces out the bursts of calls.
-            focus: Focus::new(spec), // Slows down between faults.
-            load: LoadLimit::new(spec),
+            pace: Pace::new(plan),    // Spaces out the bursts of calls.
+            focus: Focus::new(given), // Slows down between faults.
+            load: LoadLimit::new(given),
             patience: settings.sim.patience,
 
             // The faults.
-            injections: Injections::new(spec),
+            injections: Injections::new(given),
             tempo: settings.tempo.clone(), // Prolongs a fault until the cluster reacts.
             ends_faults: false,            // Ends the faults ahead of schedule once it is set.
 
@@ -183,7 +183,7 @@ impl Conductor {
             first_request_at: BTreeMap::new(),
 
             // Whether each node counts towards a majority.
-            take_away: spec.take_away(),
+            take_away: given.take_away(),
             majorities: None,
             served_without: BTreeSet::new(),
             first_recovery: None,
@@ -193,12 +193,11 @@ impl Conductor {
             final_reads: None,
             reading: ReadingTimes::default(),
             monitor: monitor.clone(),
-            summary: tally::blank(spec),
+            summary: tally::blank(given),
         }
     }
 
     /// Has the clients call the operations of a Rust test in place of the plan's.
-    #[doc(hidden)]
     pub fn draw_calls_from(&mut self, source: CallSource) {
         self.workload = Workload::supplied(self.plan.seed, &self.plan.workload, source);
         self.summary.mix = source.mix();
@@ -242,14 +241,12 @@ impl Conductor {
 
     /// Says whether a connected majority has yet to serve or to catch up under the present faults.
     /// While it has, a trigger with `holds` keeps them.
-    #[doc(hidden)]
     pub fn await_majority(&mut self, is_awaited: bool) {
         self.injections.hold.is_awaited = is_awaited;
     }
 
     /// Says which nodes have synced or written a data file since the cluster first served. The
     /// faults of disks go to those.
-    #[doc(hidden)]
     pub fn note_saving_nodes(&mut self, nodes: BTreeSet<NodeName>) {
         self.injections.note_saving_nodes(nodes);
     }
@@ -309,7 +306,6 @@ impl Conductor {
 
     /// Notes that a fault has hit nothing, just before its [`Signal::Healed`]. Returns whether
     /// that takes it out of the verified faults.
-    #[doc(hidden)]
     pub fn note_idle_fault(&mut self, injection: u64, idle: Idleness) -> bool {
         self.injections.was_idle(injection, idle)
     }

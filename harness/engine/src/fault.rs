@@ -3,9 +3,7 @@
 pub mod action;
 pub(crate) mod declared;
 pub(crate) mod draw;
-#[doc(hidden)]
 pub mod idleness;
-#[doc(hidden)]
 pub mod links;
 
 use std::collections::BTreeSet;
@@ -304,7 +302,7 @@ macro_rules! fields {
 
 impl Fault {
     /// The selectors of all nodes that the fault names.
-    pub fn selectors(&self) -> Vec<&Selector> {
+    pub(crate) fn selectors(&self) -> Vec<&Selector> {
         match fields!(self) {
             Fields::Groups(groups) => groups.iter().flatten().collect(),
             Fields::Sides(from, to) => from.iter().chain(to).collect(),

@@ -11,7 +11,6 @@ use Capability::{
 
 /// A way in which a lab can disturb a cluster. Each kind of fault needs one capability.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Capability {
     /// Cut, delay, throttle and reset the links between nodes.
     Links,
@@ -51,7 +50,6 @@ pub enum Capability {
 
 /// The origin of a lab's nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NodeSource {
     /// Servers that the lab starts as the target describes.
     Started,
@@ -67,7 +65,6 @@ pub enum NodeSource {
 
 /// The properties of a lab that other code may rely on.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct LabRow {
     /// The word in plans and on the command line.
     pub name: &'static str,
@@ -87,7 +84,6 @@ pub struct LabRow {
     /// Whether the order of threads follows `[virtual]` in the plan.
     pub has_interleavings: bool,
     /// Whether the links are proxies, which a node bypasses if it learns a peer's own address.
-    #[doc(hidden)]
     pub has_proxies: bool,
 }
 

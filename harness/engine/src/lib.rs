@@ -8,6 +8,8 @@
 //!
 //! A [`Target`] describes the system under test. The engine does not know the checker: a recording
 //! cannot bend towards a verdict.
+//!
+//! This crate is internal to Testimony, and any of its names may change in a release.
 
 mod chance;
 mod cluster;
@@ -26,13 +28,8 @@ pub mod trigger;
 mod units;
 pub mod workload;
 
-pub use cluster::{node, place, site, status};
-pub use conductor::signal;
-pub use fault::action;
-pub use plan::{draft, shrink};
-#[doc(hidden)]
-pub use recording::journal;
-pub use recording::{power, record, story, summary};
+pub use plan::shrink;
+pub use recording::{journal, power, story};
 pub use target::map_lock;
 pub use units::{json, nanos, number, span};
 

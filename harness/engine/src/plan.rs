@@ -1,7 +1,7 @@
 //! A fully resolved run: nothing is left to chance or to a default. Printed first, kept with the
 //! recording, and read back to do the same again.
 
-pub mod draft;
+pub(crate) mod draft;
 pub mod shrink;
 pub mod virtual_lab;
 
@@ -34,19 +34,16 @@ mod validate;
 
 pub use crate::fault::PlannedInjection;
 pub use error::PlanError;
-#[doc(hidden)]
 pub use keys::scenario_schema;
 pub(crate) use keys::{DrawRoom, draw_keys, drawn_values};
 pub use scenario::Scenario;
 pub use script::{PlannedCall, Script};
 pub use tables::compose::Compose;
-#[doc(hidden)]
 pub use tables::hunt_keys::HuntCount;
 pub(crate) use tables::hunt_keys::HuntKeys;
 pub use tables::hunt_keys::{Choices, LinkOrder, SimKeys, Values};
 pub use tables::known::KnownFinding;
 pub use tables::property::{ISOLATION, NamedPromise};
-#[doc(hidden)]
 pub use tables::shared_keys::PlanOrigin;
 pub use tables::shared_keys::{Server, ServerProgram, SharedKeys};
 pub use tables::tempo::{Tempo, Until};
@@ -136,6 +133,7 @@ pub struct Plan {
     /// An explicit list of calls, in place of those that the workload draws.
     pub script: Option<Script>,
     /// A cluster that already runs.
+    #[serde(skip)]
     pub external: Option<External>,
     /// The keys that the plan has taken over from its scenario.
     #[serde(skip)]

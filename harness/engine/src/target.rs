@@ -182,7 +182,6 @@ pub trait Client: Send {
     }
 
     /// Whether a node answered the last call, but not in the shape that the scenario describes.
-    #[doc(hidden)]
     fn has_misread(&self) -> bool {
         false
     }

@@ -24,13 +24,11 @@ use generators::declared::DeclaredOperations;
 use generators::supplied::SuppliedOperations;
 pub use generators::supplied::{CallSource, Draw, LastCall};
 pub use kinds::WorkloadKind;
-#[doc(hidden)]
 pub use offer::Offer;
 pub use params::{Mix, WorkloadParams};
 
 /// Begins every value that is padded to a plan's `value_size`, so that no server takes it for a
 /// number.
-#[doc(hidden)]
 pub const PADDING_MARK: &str = "padded-";
 
 /// The generator of a run's operations.

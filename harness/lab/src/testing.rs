@@ -194,7 +194,9 @@ impl Target for Fake {
             name: "fake".to_owned(),
             labs: vec!["process".to_owned(), "netns".to_owned()],
             models: vec![Model::Register],
-            faults: FaultKind::ALL.into(),
+            faults: FaultKind::known()
+                .take_while(|kind| !kind.is_of_power())
+                .collect(),
             ..TargetInfo::default()
         }
     }

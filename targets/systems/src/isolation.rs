@@ -116,8 +116,8 @@ mod tests {
         .unwrap()
     }
 
-    fn settled(draft: Scenario) -> Result<Plan, PlanError> {
-        let mut plan = Plan::resolve(draft, &postgres::info())?;
+    fn settled(scenario: Scenario) -> Result<Plan, PlanError> {
+        let mut plan = Plan::resolve(scenario, &postgres::info())?;
         settle_isolation(&mut plan).map(|()| plan)
     }
 

@@ -4,6 +4,8 @@
 //! Each system has a module of its own, with a documented table that says for every answer and
 //! every error whether an operation completed, failed, or is unknown: to call an unknown outcome
 //! a failure would manufacture violations, and to call a failure unknown would hide them.
+//!
+//! This crate is internal to Testimony, and any of its names may change in a release.
 
 pub mod bundled;
 mod client;
@@ -19,11 +21,9 @@ mod third_party;
 pub use error::TargetError;
 pub use isolation::settle_isolation;
 pub use options::TargetOptions;
-#[doc(hidden)]
 pub use registry::fitting_choices;
 pub use registry::{
     hunt_promises, quick_failover, server_program, setting_choices, target, target_of, targets,
     unknown,
 };
 pub use third_party::scaffold::installed;
-pub use third_party::{etcd, nats, postgres, redis, zookeeper};

@@ -36,7 +36,7 @@ const SYSTEMS: &[System] = &[
         quick_failover: etcd::QUICK_FAILOVER,
         add_promises: etcd::add_promises,
         server: Some((etcd::find, installed::version)),
-        build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::with_program(&options, chosen)?)),
+        build: |options, _, chosen| Ok(Arc::new(etcd::EtcdTarget::new(&options, chosen)?)),
     },
     System {
         info: nats::info,
@@ -46,7 +46,7 @@ const SYSTEMS: &[System] = &[
         add_promises: |_| {},
         server: Some((nats::find, installed::version)),
         build: |options, demands, chosen| {
-            let target = nats::NatsTarget::with_program(&options, chosen)?;
+            let target = nats::NatsTarget::new(&options, chosen)?;
             Ok(Arc::new(target.for_demands(demands)))
         },
     },
@@ -57,11 +57,7 @@ const SYSTEMS: &[System] = &[
         quick_failover: &[],
         add_promises: |_| {},
         server: Some((redis::find, installed::version)),
-        build: |options, _, chosen| {
-            Ok(Arc::new(redis::RedisTarget::with_program(
-                &options, chosen,
-            )?))
-        },
+        build: |options, _, chosen| Ok(Arc::new(redis::RedisTarget::new(&options, chosen)?)),
     },
     System {
         info: zookeeper::info,
@@ -71,7 +67,7 @@ const SYSTEMS: &[System] = &[
         add_promises: zookeeper::add_promises,
         server: Some((zookeeper::find, zookeeper::version)),
         build: |options, _, chosen| {
-            let target = zookeeper::ZooKeeperTarget::with_program(&options, chosen)?;
+            let target = zookeeper::ZooKeeperTarget::new(&options, chosen)?;
             Ok(Arc::new(target))
         },
     },
@@ -83,7 +79,7 @@ const SYSTEMS: &[System] = &[
         add_promises: |_| {},
         server: Some((postgres::find, installed::version)),
         build: |options, demands, chosen| {
-            let target = postgres::PostgresTarget::with_program(&options, chosen)?;
+            let target = postgres::PostgresTarget::new(&options, chosen)?;
             Ok(Arc::new(target.for_demands(demands)))
         },
     },
@@ -136,7 +132,6 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
 
 /// The [`setting_choices`] that do something on the `chosen` or the installed server, and collide
 /// with none of a scenario's `settings`.
-#[doc(hidden)]
 pub fn fitting_choices(
     info: &TargetInfo,
     settings: &BTreeMap<String, String>,
@@ -157,7 +152,6 @@ pub fn fitting_choices(
 
 /// The settings under which a target replaces its leader soonest. They are empty if a hunt keeps
 /// its usual ones.
-#[doc(hidden)]
 pub fn quick_failover(info: &TargetInfo) -> BTreeMap<String, String> {
     SYSTEMS
         .iter()
@@ -168,7 +162,6 @@ pub fn quick_failover(info: &TargetInfo) -> BTreeMap<String, String> {
 }
 
 /// All that a hunt may assume about any target.
-#[doc(hidden)]
 pub fn hunt_promises(info: &TargetInfo) -> Promises {
     let mut promises = bundled::promises(info);
     promises.quick_failover = quick_failover(info);

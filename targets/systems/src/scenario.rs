@@ -17,7 +17,6 @@ mod target;
 pub use conformance::Finding;
 pub use conformance::store::practice_store;
 pub use offer::{NAME, about, info_in, info_of};
-#[doc(hidden)]
 pub use program::announcement::{announced_in, init_line};
 pub use target::OwnTarget;
 

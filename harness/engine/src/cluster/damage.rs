@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 /// does it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Damage {
     /// Everything in the data folder is deleted.
     DeleteData,

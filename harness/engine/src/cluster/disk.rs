@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// A way to lose data or to fail that some file systems have, but not the usual disk of a lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum DiskRule {
     /// Creating, renaming or deleting a file is durable only after a sync of the file's own folder.
     FolderSyncs,

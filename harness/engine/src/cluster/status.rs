@@ -76,7 +76,7 @@ impl ClusterStatus {
     }
 
     /// As [`leader`](Self::leader), of the nodes that `eligible` lets pass.
-    pub fn leader_among(&self, eligible: impl Fn(&NodeName) -> bool) -> Option<&NodeName> {
+    pub(crate) fn leader_among(&self, eligible: impl Fn(&NodeName) -> bool) -> Option<&NodeName> {
         let leads = |status: &NodeStatus| status.alive && status.role == Some(Role::Leader);
         self.nodes
             .iter()
@@ -87,7 +87,7 @@ impl ClusterStatus {
 
     /// The node that "the leader" means among the `eligible` ones: the leader, or the first live
     /// node of a system without roles. So a fault that is drawn for roles has a meaning there, too.
-    pub fn foremost_among(&self, eligible: impl Fn(&NodeName) -> bool) -> Option<&NodeName> {
+    pub(crate) fn foremost_among(&self, eligible: impl Fn(&NodeName) -> bool) -> Option<&NodeName> {
         let alive = || self.nodes.iter().filter(|(_, status)| status.alive);
         if alive().any(|(_, status)| status.role.is_some()) {
             return self.leader_among(eligible);

@@ -22,16 +22,16 @@ const REDRAWS_MAX: u32 = 16;
 const RECOVERY_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
 
 /// The monitor for a plan, and the plan with enough time for the recovery that it requires.
-pub(super) fn prepare(spec: &Plan) -> (Plan, Monitor) {
-    let keys = &spec.keys;
-    let mut plan = Plan::clone(spec);
+pub(super) fn prepare(given: &Plan) -> (Plan, Monitor) {
+    let keys = &given.keys;
+    let mut plan = given.clone();
     let required = Required {
         recovery: keys.require_recovery.map(|limit| limit.min(RECOVERY_MAX)),
         progress: keys.require_progress,
     };
     plan.recovery = plan.recovery.max(required.recovery.unwrap_or_default());
     let monitor = Monitor::new(plan.node_names(), keys.findings.clone(), required)
-        .with_faults(spec.declared_faults());
+        .with_faults(given.declared_faults());
     (plan, monitor)
 }
 

@@ -15,7 +15,7 @@ impl Conductor {
     /// to ten seconds, and without one the run ends there. A plan that has no warm-up, or lists its
     /// calls, keeps its times.
     #[must_use]
-    pub fn needing_an_answer(mut self) -> Self {
+    pub(crate) fn needing_an_answer(mut self) -> Self {
         if !self.plan.warm_up.is_zero() && self.calls.is_none() && !self.has_program {
             self.planned_warm_up = Some(self.plan.warm_up);
             self.plan.warm_up = self.plan.warm_up.max(PATIENCE);

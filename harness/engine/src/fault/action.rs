@@ -205,7 +205,6 @@ pub enum Action {
 
 /// The links or the nodes that an action affects.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Targets<'a> {
     /// Directed links.
     Links(&'a BTreeSet<Link>),
@@ -293,7 +292,6 @@ impl Action {
 
     /// The nodes and services that the action hits, or that are at either end of a link which it
     /// hits.
-    #[doc(hidden)]
     pub fn touched(&self) -> BTreeSet<&NodeName> {
         match self.targets() {
             Targets::Nodes(nodes) => nodes,

@@ -1,7 +1,6 @@
 //! The ways in which a fault that was carried out may have hit nothing.
 
 /// Why a fault has neither tested nor failed.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Idleness {
     /// A cut has held nothing back, and the nodes used other links meanwhile, as when a cut parts

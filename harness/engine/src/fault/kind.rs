@@ -47,18 +47,6 @@ impl FaultKind {
         self.depends_on_the_server() && misses >= enough
     }
 
-    /// The kinds of the first release. Programs draw their faults from this list, so it never
-    /// grows; [`known`](Self::known) does.
-    pub const ALL: [FaultKind; 36] = {
-        let mut all = [FaultKind::Halves; 36];
-        let mut index = 0;
-        while index < all.len() {
-            all[index] = TABLE[index].kind;
-            index += 1;
-        }
-        all
-    };
-
     /// Every kind.
     pub fn known() -> impl Iterator<Item = FaultKind> {
         TABLE.iter().map(|row| row.kind)
@@ -126,7 +114,6 @@ impl FaultKind {
 
     /// Whether a scenario that names these kinds means this one. It means related kinds too, since
     /// a hunt records its strikes under kinds that the user has not named.
-    #[doc(hidden)]
     pub fn is_among(self, named: &[FaultKind]) -> bool {
         // What a scenario says of a failing or a full disk holds for failing writes too.
         let is_of_disk = named.contains(&Self::DiskFailure) || named.contains(&Self::FullDisk);

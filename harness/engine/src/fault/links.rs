@@ -53,7 +53,6 @@ impl Shape {
     }
 
     /// How many bytes a throttled link passes at once; `None` if it is not throttled.
-    #[doc(hidden)]
     pub fn piece(&self) -> Option<u64> {
         let rate = self.bytes_per_second?;
         Some((rate / THROTTLE_PIECES_PER_SECOND).max(THROTTLE_PIECE_MIN))
@@ -63,7 +62,9 @@ impl Shape {
 /// The combined effect of faults on a link. The default is a healthy link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Effect {
+    /// Whether the link is cut, and how slow it is.
     pub shape: Shape,
+    /// How many of its messages are lost, doubled or late.
     pub flaws: Flaws,
     /// How many messages in a hundred are damaged.
     pub damaged: u32,
@@ -72,7 +73,9 @@ pub struct Effect {
 /// One injection's effect, and the links that have it.
 #[derive(Debug, Default)]
 pub struct LinkFault {
+    /// The links that have the effect.
     pub links: BTreeSet<Link>,
+    /// What the injection does to each.
     pub effect: Effect,
 }
 
@@ -147,6 +150,7 @@ impl LinkFaults {
         on_link.fold(Effect::default(), |sum, fault| sum.with(fault.effect))
     }
 
+    /// Whether any fault cuts the link.
     pub fn is_cut(&self, link: &Link) -> bool {
         self.on(link).shape.cut
     }

@@ -33,7 +33,7 @@ impl Selector {
     }
 
     /// Whether the selector means a node only while there is a leader.
-    pub fn needs_leader(&self) -> bool {
+    pub(crate) fn needs_leader(&self) -> bool {
         !matches!(self, Selector::Node(_))
     }
 }

@@ -10,7 +10,6 @@ use crate::units::number::counted;
 /// The writes and allocations below a node's data folder that fail. The default is all of them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct FailingWrites {
     /// The error that the calls return.
     pub error: WriteError,
@@ -29,7 +28,6 @@ pub struct FailingWrites {
 /// The error of a failed write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum WriteError {
     /// `ENOSPC`. A write into space that its file has already gets `EIO`, unless the disk copies on
     /// write.

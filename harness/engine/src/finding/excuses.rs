@@ -16,7 +16,6 @@ use crate::units::span;
 /// Says that some kinds of faults excuse some kinds of findings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct FaultExcuse {
     /// The kinds of faults. Each stands for all kinds that do the same to a node.
     #[serde(deserialize_with = "not_empty")]
@@ -32,7 +31,6 @@ pub struct FaultExcuse {
 /// The kinds of findings that a fault can excuse. Later releases may add more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Excusable {
     /// Any update from before the end of the excuse may be lost.
     LostWrites,
@@ -67,7 +65,6 @@ fn not_empty<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<
 
 impl Excusable {
     /// The word for findings of this kind about nodes, if a scenario can excuse them.
-    #[doc(hidden)]
     pub fn for_nodes(kind: FindingKind) -> Option<Self> {
         match kind {
             FindingKind::Crash => Some(Excusable::Crash),
@@ -81,7 +78,6 @@ impl Excusable {
     }
 
     /// Whether the finding is a wrong answer in the history.
-    #[doc(hidden)]
     pub fn is_of_history(self) -> bool {
         matches!(self, Excusable::LostWrites | Excusable::StaleReads)
     }
@@ -89,7 +85,6 @@ impl Excusable {
 
 impl FaultExcuse {
     /// Whether a fault of this kind brings the excuse into force.
-    #[doc(hidden)]
     pub fn applies_to(&self, kind: FaultKind) -> bool {
         kind.is_among(&self.faults)
     }
@@ -97,10 +92,12 @@ impl FaultExcuse {
 
 /// When a fault was asked for, and when it was healed or given up.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct FaultTime {
+    /// The kind of the fault.
     pub kind: FaultKind,
+    /// When it was asked for.
     pub from: Nanos,
+    /// When it ended, if it has.
     pub until: Option<Nanos>,
 }
 
@@ -109,7 +106,6 @@ const NEVER: Nanos = Nanos(u64::MAX);
 
 /// The times in which these faults excuse a finding, in order and apart. It serves the nodes while
 /// the run goes on, and the history afterwards.
-#[doc(hidden)]
 pub fn excused_times(
     finding: Excusable,
     excuses: &[FaultExcuse],

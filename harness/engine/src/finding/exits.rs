@@ -53,8 +53,6 @@ const EXCUSES: [Excuse; 13] = [
 
 /// What the lab has measured of the machine when a node ended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub struct Shortage {
     /// Whether the kernel has killed a process for lack of memory since the last measurement.
     pub has_oom_kill: bool,
@@ -66,7 +64,6 @@ pub struct Shortage {
 
 /// What the lab was doing to a node that ended. The lab sees to its next start by itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Occasion {
     /// The node had run on a disk that refused to save.
     BrokenDisk,
@@ -110,7 +107,6 @@ impl Exit {
     }
 
     /// Whether this is the exit code of a shell that could not start its program.
-    #[doc(hidden)]
     pub fn is_of_unstarted_program(self) -> bool {
         self.code.is_some_and(|code| NOT_EXECUTED.contains(&code))
     }

@@ -21,14 +21,11 @@ pub use excuses::{Excusable, FaultExcuse, FaultTime, excused_times};
 pub use exits::{Exit, Occasion, Shortage, in_sentences};
 pub use monitor::Monitor;
 pub(crate) use monitor::service::Restarts;
-#[doc(hidden)]
 pub use monitor::sieve::LineSieve;
 pub use output::{GoCrash, Stream, is_request_line, printable, without_numbers};
 pub(crate) use patience::Wait;
-#[doc(hidden)]
 pub use patience::Waiting;
 pub use patience::{PATIENCE, Scheduling};
-#[doc(hidden)]
 pub use record::listed;
 pub use record::{Finding, FindingKind, Severity, Symptom};
 pub use replicas::{Convergence, ReplicaState};

@@ -183,14 +183,12 @@ impl Monitor {
     }
 
     /// Whether a finding of this kind has been reported without the states of the nodes.
-    #[doc(hidden)]
     pub fn lacks_states(&self, kind: FindingKind) -> bool {
         let mut found = self.found.iter();
         found.any(|finding| finding.kind == kind && finding.states.is_empty())
     }
 
     /// Adds the `states` of the nodes to the findings of this kind that have none.
-    #[doc(hidden)]
     pub fn add_states(&mut self, kind: FindingKind, states: &[String]) {
         for finding in &mut self.found {
             if finding.kind == kind && finding.states.is_empty() {
@@ -207,7 +205,6 @@ impl Monitor {
 
     /// The same for a `line` from which secrets were removed. Searches see the `original`, so that
     /// no value of a variable can hide a finding, and findings quote only the `line`.
-    #[doc(hidden)]
     pub fn logged_redacted(
         &mut self,
         now: Nanos,
@@ -270,7 +267,6 @@ impl Monitor {
 
     /// Takes the answer of a server that was asked again at once, because it claimed the term of
     /// another leader. Two answers so close together make no repeated claim.
-    #[doc(hidden)]
     pub fn answered_again(&mut self, now: Nanos, node: &NodeName, status: &NodeStatus) {
         if self.compares_leaders(now) {
             self.brief_leaders.answered(now, node, status, true);
@@ -346,7 +342,6 @@ impl Monitor {
 
     /// Messages that are queued on a healed link arrive until `time`. The timer of
     /// `require_progress` begins no earlier, because they can disturb the nodes like the fault.
-    #[doc(hidden)]
     pub fn expect_messages_until(&mut self, time: Nanos) {
         self.faults.expect_messages_until(time);
     }
@@ -591,7 +586,6 @@ impl Monitor {
     }
 
     /// Whether the run cannot pass any more, so that no long wait is worth its time.
-    #[doc(hidden)]
     pub fn is_decided(&self) -> bool {
         let findings = self.findings();
         findings

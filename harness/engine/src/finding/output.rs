@@ -229,7 +229,6 @@ pub(super) fn is_about_connection(panic: &[String]) -> bool {
 
 /// Whether a line only records an HTTP request, as a server's access log does: it has a method and
 /// a path, and no word of trouble.
-#[doc(hidden)]
 pub fn is_request_line(line: &str) -> bool {
     const METHODS: [&str; 6] = ["GET", "PUT", "POST", "DELETE", "HEAD", "PATCH"];
     const TROUBLE: [&str; 7] = [

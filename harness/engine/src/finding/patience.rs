@@ -10,7 +10,6 @@ use crate::units::nanos::Nanos;
 const MULTIPLE: u32 = 10;
 /// The least time that a real cluster gets to recover, unless the scenario sets another. A run may
 /// never have measured a restart, and servers wait for leases and back off for tens of seconds.
-#[doc(hidden)]
 pub const PATIENCE: Duration = Duration::from_secs(60);
 /// The cap on a measured heal or outage, from which the time limit for recovery is derived. The
 /// outage may be the very bug that the run looks for, and one of a minute must not make the run
@@ -27,7 +26,6 @@ const LIMITS_MAX: u32 = 10;
 
 /// How a wait for some nodes stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Waiting {
     /// So much of the limit is left.
     Within(Duration),

@@ -11,7 +11,6 @@ use crate::units::span;
 
 /// One thing that was wrong with the nodes, or that may have been.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Finding {
     /// The kind of defect.
     pub kind: FindingKind,
@@ -29,7 +28,6 @@ pub struct Finding {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lines: Vec<String>,
     /// In a simulation, the state of each node at a stall, or when a replica has not caught up.
-    #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub states: Vec<String>,
     /// Why the finding is no violation. The report of a run adds that to the text.
@@ -42,7 +40,6 @@ pub struct Finding {
 /// What exactly a finding shows, where its kind does not say that. Later releases may add more.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Symptom {
     /// A node logged a panic, and never served again.
     SilenceAfterPanic,
@@ -141,7 +138,6 @@ impl Symptom {
 /// The ways in which nodes can be wrong. Later releases may add kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum FindingKind {
     /// A node ended by itself.
     Crash,
@@ -198,7 +194,6 @@ impl FindingKind {
     }
 
     /// The kind of the findings that have this [cause](Finding::cause), which begins with its name.
-    #[doc(hidden)]
     pub fn of_cause(cause: &str) -> Option<Self> {
         let name = cause.split(':').next()?;
         serde_json::from_value(name.into()).ok()
@@ -277,7 +272,6 @@ impl Finding {
 
     /// The same finding with a more exact symptom, which is its cause too.
     #[must_use]
-    #[doc(hidden)]
     pub fn showing(self, symptom: Symptom) -> Self {
         let mut finding = self.because(symptom.cause());
         finding.symptom = Some(symptom);
@@ -293,7 +287,6 @@ impl Finding {
     }
 
     /// What the finding looks like, for the table of [excuses](Excuse::explains).
-    #[doc(hidden)]
     pub fn sign(&self) -> Sign {
         match (self.kind, &self.symptom) {
             (FindingKind::Crash, Some(Symptom::Killed)) => Sign::Killed,
@@ -313,7 +306,6 @@ impl Finding {
 
     /// The same finding with its excuse, if it has one.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_any(self, excuse: Option<Excuse>) -> Self {
         match excuse {
             Some(excuse) => self.with_excuse(excuse),
@@ -323,7 +315,6 @@ impl Finding {
 
     /// The same finding with the reason why it is no violation.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_excuse(mut self, excuse: Excuse) -> Self {
         self.severity = match excuse.blame() {
             Blame::Declared => Severity::Warning,
@@ -368,7 +359,6 @@ impl Finding {
 }
 
 /// Lists nodes for a sentence: `n1`, `n1 and n2`, or `n1, n2 and n3`.
-#[doc(hidden)]
 pub fn listed(nodes: &[NodeName]) -> String {
     match nodes {
         [] => String::new(),

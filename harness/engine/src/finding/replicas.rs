@@ -22,7 +22,6 @@ const VALUE_MAX: usize = 80;
 
 /// A system's promise about its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Convergence {
     /// Replicas at equal positions are equal, but one may stay behind while no client calls.
     AtEqualPositions,

@@ -14,7 +14,6 @@ use crate::units::span;
 /// The rules that define a finding. By default every kind does.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "each is a switch of the scenario"
@@ -83,7 +82,6 @@ pub enum PanicRule {
 /// How a run takes nodes away until a bare majority is left. Later releases may add ways.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum TakeAway {
     /// The nodes are paused.
     Pause,
@@ -110,7 +108,6 @@ impl TakeAway {
 /// An exit that the system makes on purpose. Every key that is given has to match.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct ExpectedExit {
     /// The node's exit code.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -40,7 +40,6 @@ impl Hunt {
     ///
     /// `original` must list its faults, and `broken_after` counts from their beginning. Each
     /// `attempt` gives other faults. Returns `None` if the scenario allows no suitable ones.
-    #[doc(hidden)]
     pub fn continuation(
         &self,
         original: &Plan,

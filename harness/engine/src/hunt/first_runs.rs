@@ -8,7 +8,6 @@ use super::{Hunt, failover};
 use crate::chance::Chance;
 use crate::plan::Scenario;
 use crate::plan::draft::NemesisDraft;
-use crate::workload::WorkloadKind;
 
 const CALM_TIME: Duration = Duration::from_secs(3);
 
@@ -39,7 +38,6 @@ impl Hunt {
 
     /// A brief run of the scenario as it was written, but without any fault or trigger. Listed
     /// calls keep the time that they were written for. Every hunt has such a run.
-    #[doc(hidden)]
     pub fn baseline_run(&self, seed: u64) -> Option<Scenario> {
         let time = match self.scenario.script {
             Some(_) => self.usual.time,
@@ -53,22 +51,7 @@ impl Hunt {
         run.injections = None;
         run.keys.updates_until = None;
         self.fit_to_pace(&mut run);
-        Some(run.into())
-    }
-
-    /// A brief run of transactions, if real servers get them only from some seeds. It suits a hunt
-    /// that is too short for the twenty seeds among which they are certain.
-    pub fn first_run_of_transactions(&self, seed: u64) -> Option<Scenario> {
-        let is_due = self.load.may_draw(WorkloadKind::Txn) && !self.usual.lab_kind().is_simulated();
-        if !is_due {
-            return None;
-        }
-        let mut run = self.deposing_runs(seed).into_iter().next()?;
-        run.workload.get_or_insert_default().name = Some(WorkloadKind::Txn);
-        run.rate = self.scenario.rate;
-        run.keys.calm_rate = self.scenario.keys.calm_rate;
-        self.fit_to_pace(&mut run);
-        Some(run.into())
+        Some(run)
     }
 
     fn deposing_runs(&self, seed: u64) -> Vec<Scenario> {

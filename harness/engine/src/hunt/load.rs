@@ -49,7 +49,6 @@ const SLOW_OPERATIONS: u32 = 100;
 ///
 /// That rate is three quarters of what the system has completed, so that it can work off a queue
 /// after a fault. It is rounded down to a power of two, so that most hunts make the same runs.
-#[doc(hidden)]
 pub fn pace_in(summary: &RunSummary) -> Option<u32> {
     let completed = summary.completed();
     let completed = completed.saturating_sub(summary.final_reads.completed);
@@ -163,16 +162,16 @@ impl Load {
         }
     }
 
-    /// Draws the rate, the clients and the workload, where the draft does not set them.
-    pub(super) fn draw(&self, draft: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
+    /// Draws the rate, the clients and the workload, where the scenario does not set them.
+    pub(super) fn draw(&self, scenario: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
         match recipe.calls {
             CallMix::Usual => {}
             CallMix::Watches => {
-                draft.workload.get_or_insert_default().name = Some(WorkloadKind::Watch);
+                scenario.workload.get_or_insert_default().name = Some(WorkloadKind::Watch);
             }
             _ => {
-                self.draw_rate_and_clients(draft, recipe, chance);
-                self.draw_workload(draft, recipe, chance);
+                self.draw_rate_and_clients(scenario, recipe, chance);
+                self.draw_workload(scenario, recipe, chance);
             }
         }
     }
@@ -191,8 +190,13 @@ impl Load {
         }
     }
 
-    fn draw_rate_and_clients(&self, draft: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
-        let seconds = draft
+    fn draw_rate_and_clients(
+        &self,
+        scenario: &mut Scenario,
+        recipe: RunRecipe,
+        chance: &mut Chance,
+    ) {
+        let seconds = scenario
             .time
             .and_then(|time| u32::try_from(time.as_secs()).ok());
         let needed = OPERATIONS_MIN / seconds.unwrap_or(u32::MAX).max(1);
@@ -201,7 +205,7 @@ impl Load {
             .max(RATE_MIN)
             .max(needed)
             .min(most);
-        draft
+        scenario
             .rate
             .get_or_insert(if recipe.dimensions.has_usual_rate() {
                 self.usual_rate
@@ -214,17 +218,17 @@ impl Load {
                 chance.log_uniform_u32(least, most)
             });
         let clients = chance.log_uniform_u32_in(CLIENTS);
-        draft.clients = draft
+        scenario.clients = scenario
             .clients
             .or((!self.has_fixed_clients).then_some(clients));
     }
 
     /// Picks at random what a run's clients do: the kind of workload, its number of keys and its
-    /// mix of operations. Keys and a mix that the draft already has are kept.
-    fn draw_workload(&self, draft: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
-        let drawn_rate = draft.rate.unwrap_or(self.usual_rate);
+    /// mix of operations. Keys and a mix that the scenario already has are kept.
+    fn draw_workload(&self, scenario: &mut Scenario, recipe: RunRecipe, chance: &mut Chance) {
+        let drawn_rate = scenario.rate.unwrap_or(self.usual_rate);
         let rate = drawn_rate.min(self.pace.unwrap_or(u32::MAX));
-        let workload = draft.workload.get_or_insert_default();
+        let workload = scenario.workload.get_or_insert_default();
 
         // If no other workload makes the recipe's calls, the usual one stays.
         let alternatives = self.kinds(recipe.calls);

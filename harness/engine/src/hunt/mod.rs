@@ -41,13 +41,10 @@ use settings::operations::OfferedWorkloads;
 pub use crate::recording::log_kinds::LogKinds;
 pub use crate::recording::served::Served;
 pub use failover::failover_in;
-#[doc(hidden)]
 pub use first_runs::controls::{Control, ControlOutcome, ControlRecording};
 pub use load::pace_in;
-#[doc(hidden)]
 pub use recipe::Length;
 pub use settings::Promises;
-#[doc(hidden)]
 pub use settings::debts::Debt;
 pub use style::Style;
 
@@ -188,7 +185,7 @@ impl Hunt {
         per_second.saturating_mul(seconds).saturating_mul(10)
     }
 
-    /// The target to resolve this hunt's drafts against. Its planted bugs select nothing.
+    /// The target to resolve this hunt's scenarios against. Its planted bugs select nothing.
     pub fn target(&self) -> &TargetInfo {
         &self.target
     }
@@ -205,14 +202,12 @@ impl Hunt {
 
     /// The most operations in a second that a run asks of a slow system. `None` if the system is
     /// not known to be slow.
-    #[doc(hidden)]
     pub fn pace(&self) -> Option<u32> {
         self.load.pace
     }
 
     /// Sizes all later runs for a slow system, whose pace a [first run](pace_in) has shown. A
     /// scenario that sets its rate or makes its own calls keeps them.
-    #[doc(hidden)]
     pub fn set_pace(&mut self, pace: u32) {
         if self.load.is_drawn && self.scenario.rate.is_none() {
             self.load.pace = Some(pace.max(1));
@@ -220,19 +215,16 @@ impl Hunt {
     }
 
     /// The findings that the scenario knows already, and asks to look past.
-    #[doc(hidden)]
     pub fn known_findings(&self) -> &[KnownFinding] {
         &self.keys.known
     }
 
     /// The least counts with which the scenario lets the hunt pass.
-    #[doc(hidden)]
     pub fn minimums(&self) -> &BTreeMap<HuntCount, u64> {
         &self.keys.at_least
     }
 
     /// The workloads that the hunt's runs may have. There are none if a program makes the calls.
-    #[doc(hidden)]
     pub fn workloads(&self) -> Vec<WorkloadKind> {
         if self.usual.workload_program().is_some() {
             return Vec::new();
@@ -252,16 +244,15 @@ impl Hunt {
     }
 
     /// The kinds of faults that the hunt would also draw, if the machine could inject them.
-    #[doc(hidden)]
     pub fn left_out(&self) -> &BTreeSet<FaultKind> {
         &self.repertoire.left_out
     }
 
     /// Whether a seed's place in its [round](Self::ROUND) decides how long its run is.
-    #[doc(hidden)]
     pub fn has_lengths(&self) -> bool {
-        let draft = &self.scenario;
-        let is_fixed = draft.time.is_some() || draft.injections.is_some() || draft.script.is_some();
+        let scenario = &self.scenario;
+        let is_fixed =
+            scenario.time.is_some() || scenario.injections.is_some() || scenario.script.is_some();
         !is_fixed && !self.is_simulated()
     }
 
@@ -290,7 +281,6 @@ impl Hunt {
     ///
     /// # Errors
     /// As for [`draft`](Self::draft).
-    #[doc(hidden)]
     pub fn draft_without(
         &self,
         seed: u64,
@@ -302,7 +292,6 @@ impl Hunt {
     }
 
     /// Draws no further faults of these `kinds`, unless the hunt has no others.
-    #[doc(hidden)]
     pub fn leave_out(&mut self, kinds: &BTreeSet<FaultKind>) {
         self.repertoire.remove(kinds);
         self.wishes.leave_out(kinds);
@@ -326,12 +315,12 @@ impl Hunt {
     }
 
     /// Lowers the rate of a run to the pace of a slow system, and lengthens the run to match.
-    fn fit_to_pace(&self, draft: &mut Scenario) {
+    fn fit_to_pace(&self, scenario: &mut Scenario) {
         let Some(pace) = self.load.pace else { return };
-        draft.rate = Some(draft.rate.unwrap_or(self.usual.rate).min(pace));
+        scenario.rate = Some(scenario.rate.unwrap_or(self.usual.rate).min(pace));
         if self.scenario.time.is_none() {
-            let time = draft.time.unwrap_or(self.usual.time);
-            draft.time = Some(time.max(self.load.time_needed()));
+            let time = scenario.time.unwrap_or(self.usual.time);
+            scenario.time = Some(time.max(self.load.time_needed()));
         }
     }
 

@@ -47,12 +47,14 @@ pub(super) enum CallMix {
 }
 
 /// How long the faults go on.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Length {
+    /// The first runs of a round.
     Short,
+    /// The runs in its middle.
     Medium,
+    /// Its last runs.
     Long,
 }
 
@@ -212,6 +214,7 @@ impl StrikeAt {
 }
 
 impl Length {
+    /// From the shortest to the longest.
     pub const ALL: [Length; 3] = [Length::Short, Length::Medium, Length::Long];
 
     /// The length of a seed's run on real servers.
@@ -223,6 +226,7 @@ impl Length {
         }
     }
 
+    /// The word in reports.
     pub fn name(self) -> &'static str {
         match self {
             Length::Short => "short",

@@ -120,8 +120,8 @@ impl<'a> Run<'a> {
     /// Replaces each choice of the recipe that the scenario rules out by a common one.
     fn replace_impossible_choices(&mut self) {
         // A scenario that chooses its faults has them in every run.
-        let draft = &self.hunt.scenario;
-        let has_chosen_faults = draft.injections.is_some() || draft.nemesis.is_some();
+        let scenario = &self.hunt.scenario;
+        let has_chosen_faults = scenario.injections.is_some() || scenario.nemesis.is_some();
         if has_chosen_faults && self.recipe.dimensions.kinds == Kinds::None {
             self.recipe.dimensions.kinds = Kinds::Moderate;
         }

@@ -34,7 +34,6 @@ const QUICK_SEEDS: u64 = 4;
 
 /// Where a target promises more or less than its faults say. A hunt draws nothing beyond that.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Promises {
     /// Whether the target keeps its data on every disk that POSIX allows.
     pub survives_posix_disk: bool,
@@ -45,16 +44,12 @@ pub struct Promises {
     /// Whether the target may be asked to change its members while another change is under way.
     pub guards_member_changes: bool,
     /// The supported settings under which the target replaces its leader soonest.
-    #[doc(hidden)]
     pub quick_failover: BTreeMap<String, String>,
     /// The same settings as the server has them by default.
-    #[doc(hidden)]
     pub own_timeouts: BTreeMap<String, String>,
     /// How much longer a failover takes under `own_timeouts` than under `quick_failover`.
-    #[doc(hidden)]
     pub own_failover_excess: Duration,
     /// Whether the target takes a watch from a revision that does not exist yet.
-    #[doc(hidden)]
     pub takes_future_watches: bool,
 }
 
@@ -67,13 +62,13 @@ impl Hunt {
         self.promises = promises;
 
         // Times that the scenario gives were written for the target's usual failover.
-        let draft = &self.scenario;
+        let scenario = &self.scenario;
         let mut names = self.promises.quick_failover.keys();
         let has_own_times = self.keys.failover.is_some()
             || !self.has_lengths()
             || !self.bounds.are_unrestricted()
             || names.any(|name| {
-                draft.settings.contains_key(name) || self.keys.settings.contains_key(name)
+                scenario.settings.contains_key(name) || self.keys.settings.contains_key(name)
             });
         if has_own_times || self.usual.lab_kind().row().nodes != NodeSource::Started {
             self.promises.quick_failover.clear();
@@ -96,8 +91,10 @@ impl Hunt {
 
     /// Has the target elect as soon as it can. Faults last some failovers each, so more of them
     /// then fit into a second.
-    pub(super) fn quicken_failover(&self, draft: &mut Scenario) {
-        draft.settings.extend(self.promises.quick_failover.clone());
+    pub(super) fn quicken_failover(&self, scenario: &mut Scenario) {
+        scenario
+            .settings
+            .extend(self.promises.quick_failover.clone());
     }
 
     /// Everything that a hunt might vary in the system and its lab, with its value in this plan.
@@ -117,7 +114,6 @@ impl Hunt {
     }
 
     /// The keys of the clients' load in which this plan differs from the scenario's usual one.
-    #[doc(hidden)]
     pub fn drawn_load(&self, plan: &Plan) -> BTreeMap<String, String> {
         let usual = load_in(&self.usual);
         let drawn = load_in(plan).into_iter().zip(usual);
@@ -206,13 +202,13 @@ fn load_in(plan: &Plan) -> [(&'static str, String); 8] {
     ]
 }
 
-fn may_skew_clocks(draft: &Scenario) -> bool {
+fn may_skew_clocks(scenario: &Scenario) -> bool {
     let skew = FaultKind::ClockSkew;
-    let kinds = draft
+    let kinds = scenario
         .nemesis
         .as_ref()
         .and_then(|nemesis| nemesis.kinds.as_ref());
-    match &draft.injections {
+    match &scenario.injections {
         Some(listed) => listed.iter().any(|injection| injection.kind == skew),
         None => kinds.is_none_or(|kinds| kinds.contains(&skew)),
     }

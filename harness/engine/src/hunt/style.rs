@@ -1,16 +1,14 @@
-//! The public names for the kinds of runs in a hunt. Each covers many combinations of a run's
-//! choices.
+//! Rough names for the kinds of runs in a hunt, by which tests choose seeds. Each covers many
+//! combinations of a run's choices.
 
 use std::fmt;
 
-use super::deck::Dealer;
 use super::dimensions::Kinds;
 use super::openings::Opening;
 use super::recipe::{CallMix, RunRecipe, StrikeAt};
 
 /// A rough description of the run that a seed makes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Style {
     /// The run's faults come from triggers, at events of the nodes.
     Sharp,
@@ -27,15 +25,6 @@ pub enum Style {
 }
 
 impl Style {
-    /// The style of a seed in a simulation that leaves everything open.
-    /// [`Hunt::style`](super::Hunt::style) knows the lab and the scenario.
-    pub fn of(seed: u64) -> Style {
-        let is_simulated = true;
-        let mut recipe = RunRecipe::dealt(Dealer { seed, is_simulated });
-        recipe.fit_to_opening(|_| true);
-        Style::nearest(recipe)
-    }
-
     pub(super) fn nearest(recipe: RunRecipe) -> Style {
         match recipe.opening {
             Opening::Usual => Style::Usual,

@@ -11,7 +11,6 @@ use crate::units::number::counted;
 
 /// Why a plan cannot be run.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[non_exhaustive]
 pub enum PlanError {
     /// Not a plan at all, an unknown key, a missing one, a value of the wrong kind.
     #[error("{}", excerpt::shorten(.0))]

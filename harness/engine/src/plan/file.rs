@@ -88,6 +88,8 @@ impl Plan {
 
     /// The text of `plan.toml`. Reading it gives the same plan, but
     /// [without its secrets](Self::without_secrets).
+    ///
+    /// A stored plan has to print as it was written, since that shows an unedited regression.
     pub fn to_toml(&self) -> String {
         let mut plan = self.clone().without_secrets();
         plan.settings = plan.listed_settings();
@@ -97,17 +99,29 @@ impl Plan {
         let (keys, tables) = shared.split_at(shared.find("\n[").unwrap_or(shared.len()));
         let gap = if keys.is_empty() { "\n" } else { "" };
         let head = "# A Testimony plan: `testimony run FILE` does the same again.";
-        let mut text = format!("{head}{keys}{gap}{}{tables}", toml_of(&plan));
+        let mut text = format!("{head}{keys}{gap}{}", toml_of(&plan));
 
-        if let Some(system) = &plan.system {
-            text += &format!("\n{}", toml_of(&BTreeMap::from([(SYSTEM, system)])));
+        let plain_system = plan.system.as_ref().and_then(Description::as_plain);
+        if let Some(system) = &plain_system {
+            text += &table(SYSTEM, system);
+        }
+        if let Some(external) = &plan.external {
+            text += &table(EXTERNAL, external);
+        }
+        text += tables;
+        if let (Some(system), None) = (&plan.system, plain_system) {
+            text += &table(SYSTEM, system);
         }
         if plan.lab_kind().row().has_interleavings || plan.virtual_lab != Virtual::default() {
-            let table = BTreeMap::from([(VIRTUAL, &plan.virtual_lab)]);
-            text += &format!("\n{}", toml_of(&table));
+            text += &table(VIRTUAL, &plan.virtual_lab);
         }
         text
     }
+}
+
+/// The table `[name]`, after an empty line.
+fn table(name: &str, content: &impl Serialize) -> String {
+    format!("\n{}", toml_of(&BTreeMap::from([(name, content)])))
 }
 
 fn toml_of(value: &impl Serialize) -> String {

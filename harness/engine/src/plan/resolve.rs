@@ -115,26 +115,26 @@ impl Scenario {
         })
     }
 
-    /// Adds to `spec` the faults that the user has listed, or else a random schedule.
+    /// Adds to `plan` the faults that the user has listed, or else a random schedule.
     fn schedule_faults(
         &self,
-        spec: &mut Plan,
+        plan: &mut Plan,
         profile: &RunProfile,
         target: &TargetInfo,
     ) -> Result<(), PlanError> {
         let chosen = self.nemesis.as_ref();
-        spec.injections = match self.injections.clone() {
+        plan.injections = match self.injections.clone() {
             Some(listed) => numbered(listed),
-            None => spec.draw(chosen, &self.chosen_faults, &profile.nemesis, target)?,
+            None => plan.draw(chosen, &self.chosen_faults, &profile.nemesis, target)?,
         };
-        spec.check_tempo(target.leaderless)?;
-        spec.check_updates_until()?;
+        plan.check_tempo(target.leaderless)?;
+        plan.check_updates_until()?;
 
         // Faults follow the measured failover only if the user has not chosen their lengths.
         if !sets_fault_durations(&self) {
-            spec.measure_tempo();
+            plan.measure_tempo();
         }
-        self.settle_failover(spec, profile, target);
+        self.settle_failover(plan, profile, target);
         Ok(())
     }
 
@@ -145,10 +145,10 @@ impl Scenario {
 
     /// Writes into the plan whether its run owes a failover, and whether its faults wait for that.
     /// A plan lists its faults, so it could not be told from one whose user has timed them.
-    fn settle_failover(&self, spec: &mut Plan, profile: &RunProfile, target: &TargetInfo) {
+    fn settle_failover(&self, plan: &mut Plan, profile: &RunProfile, target: &TargetInfo) {
         let is_drawn = self.injections.is_none();
-        let is_usual = is_drawn && !self.has_fixed_leader(profile) && !spec.injections.is_empty();
-        let has_rivals = !target.leaderless && spec.nodes > 1;
+        let is_usual = is_drawn && !self.has_fixed_leader(profile) && !plan.injections.is_empty();
+        let has_rivals = !target.leaderless && plan.nodes > 1;
         let is_required = has_rivals && self.keys.require_failover.unwrap_or(is_usual);
 
         // The profile of a planted bug has chosen its lengths too.
@@ -157,32 +157,32 @@ impl Scenario {
         } else {
             self.keys.awaits_failover
         };
-        spec.keys.require_failover = is_required.then_some(true);
-        spec.keys.awaits_failover = is_required && may_wait;
+        plan.keys.require_failover = is_required.then_some(true);
+        plan.keys.awaits_failover = is_required && may_wait;
     }
 
     /// Validates a plan again now that it has its faults, and checks that the target supports them.
-    fn check_scheduled_plan(&self, spec: &Plan, target: &TargetInfo) -> Result<(), PlanError> {
-        spec.validate()?;
+    fn check_scheduled_plan(&self, plan: &Plan, target: &TargetInfo) -> Result<(), PlanError> {
+        plan.validate()?;
         // A stored plan names both its version and `start_wait`, and a scenario hardly ever does.
         let is_stored_plan = self.version.is_some() && self.start_wait.is_some();
         if !is_stored_plan {
-            spec.check_unstored()?;
+            plan.check_unstored()?;
         }
-        spec.check_events()?;
-        let of_absences = spec.take_away().and_then(TakeAway::kind);
-        for kind in spec.fault_kinds().chain(of_absences) {
-            spec.supports(target, kind)?;
-            large_enough(kind, spec.nodes)?;
+        plan.check_events()?;
+        let of_absences = plan.take_away().and_then(TakeAway::kind);
+        for kind in plan.fault_kinds().chain(of_absences) {
+            plan.supports(target, kind)?;
+            large_enough(kind, plan.nodes)?;
         }
         Ok(())
     }
 }
 
 /// Whether the user has chosen how long faults last.
-fn sets_fault_durations(draft: &Scenario) -> bool {
-    let nemesis = draft.nemesis.as_ref();
-    draft.injections.is_some()
+fn sets_fault_durations(scenario: &Scenario) -> bool {
+    let nemesis = scenario.nemesis.as_ref();
+    scenario.injections.is_some()
         || nemesis
             .is_some_and(|nemesis| nemesis.duration.is_some() || !nemesis.durations.is_empty())
 }
@@ -411,13 +411,13 @@ fn check_percent(overlap: u32) -> Result<(), PlanError> {
 }
 
 fn target_and_mode(
-    draft: &Scenario,
+    scenario: &Scenario,
     target: &TargetInfo,
 ) -> Result<(String, Option<String>), PlanError> {
-    let asked = draft.target.as_deref().unwrap_or(&target.name);
+    let asked = scenario.target.as_deref().unwrap_or(&target.name);
     let (name, mode) = match asked.split_once(':') {
         Some((name, mode)) => (name, Some(mode)),
-        None => (asked, draft.mode.as_deref()),
+        None => (asked, scenario.mode.as_deref()),
     };
     if name != target.name {
         return Err(PlanError::OtherTarget {
@@ -431,8 +431,8 @@ fn target_and_mode(
     Ok((name.to_owned(), mode.map(str::to_owned)))
 }
 
-fn lab(draft: &Scenario, target: &TargetInfo) -> Result<String, PlanError> {
-    let lab = target.lab_for(draft).unwrap_or(LabKind::Process.name());
+fn lab(scenario: &Scenario, target: &TargetInfo) -> Result<String, PlanError> {
+    let lab = target.lab_for(scenario).unwrap_or(LabKind::Process.name());
     check_known(target, "lab", lab, target.labs.iter().cloned())?;
     Ok(lab.to_owned())
 }
@@ -449,19 +449,19 @@ fn listed_nodes(scenario: &Scenario) -> Option<u32> {
 /// The run profile of the target and its mode, and of the bug if the user does not choose the
 /// faults.
 fn profile(
-    draft: &Scenario,
+    scenario: &Scenario,
     mode: Option<&str>,
     target: &TargetInfo,
 ) -> Result<RunProfile, PlanError> {
     let profile = target.profile_of(mode);
-    let Some(name) = &draft.bug else {
+    let Some(name) = &scenario.bug else {
         return Ok(profile);
     };
     let Some(bug) = target.bug(name) else {
         let names = target.bugs.iter().map(|bug| bug.name.clone());
         return Err(unknown(target, "bug", name, names));
     };
-    if draft.nemesis.is_none() {
+    if scenario.nemesis.is_none() {
         return Ok(profile.overlay(&bug.profile));
     }
     let workload = bug.profile.workload.clone();
@@ -513,17 +513,17 @@ fn settings(
     Ok(settings)
 }
 
-/// The run's workload: the draft's settings over those of the target's profile. Fails if the target
+/// The run's workload: the scenario's settings over those of the target's profile. Fails if the target
 /// does not support it.
 fn workload(
-    draft: &Scenario,
+    scenario: &Scenario,
     profile: &RunProfile,
     target: &TargetInfo,
 ) -> Result<WorkloadParams, PlanError> {
-    let asked: WorkloadDraft = draft.workload.clone().unwrap_or_default();
+    let asked: WorkloadDraft = scenario.workload.clone().unwrap_or_default();
     let mut merged = profile.workload.overlay(&asked);
     if merged.name.is_none() {
-        merged.name = if draft.asks_for_isolation() {
+        merged.name = if scenario.asks_for_isolation() {
             Some(WorkloadKind::Txn)
         } else {
             usual(target)

@@ -114,7 +114,6 @@ impl PlannedCall {
 impl Plan {
     /// Whether the lab's clients read every key at the end. Listed calls take the place of those
     /// reads, except in a shrunk plan whose promise stays undecided without them.
-    #[doc(hidden)]
     pub fn has_final_reads(&self) -> bool {
         let needs_them = |promise: Promise| {
             promise.quiet_time().is_some()

@@ -18,7 +18,7 @@ use crate::chance::Chance;
 use crate::plan::{Plan, PlannedCall, Script};
 
 pub use cuts::{CutKind, likely_cuts, with_only_injections};
-pub use ddmin::ddmin;
+use ddmin::ddmin;
 pub use excerpt::excerpt;
 
 /// The most rounds of shrinking. No plan has needed more than four so far.

@@ -21,7 +21,6 @@ impl Plan {
     }
 
     /// The operations that the user's system offers, and that this plan does not call.
-    #[doc(hidden)]
     pub fn uncalled_operations(&self) -> BTreeSet<String> {
         let Some(offer) = self.offer() else {
             return BTreeSet::new();

@@ -1,4 +1,4 @@
-//! The modes, faults and defaults that a target offers. A draft is resolved against them.
+//! The modes, faults and defaults that a target offers. A scenario is resolved against them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -107,25 +107,25 @@ impl RunProfile {
 
 impl TargetInfo {
     /// The profile of the default run in `mode`.
-    pub fn profile_of(&self, mode: Option<&str>) -> RunProfile {
+    pub(crate) fn profile_of(&self, mode: Option<&str>) -> RunProfile {
         match mode.and_then(|mode| self.mode_profiles.get(mode)) {
             Some(changes) => self.profile.overlay(changes),
             None => self.profile.clone(),
         }
     }
 
-    /// The lab that `draft` names, or else the first one that can inject its power losses and
+    /// The lab that `scenario` names, or else the first one that can inject its power losses and
     /// failing writes.
-    pub fn lab_for<'a>(&'a self, draft: &'a Scenario) -> Option<&'a str> {
-        let bug = draft.bug.as_deref().and_then(|name| self.bug(name));
-        let nemesis = draft
+    pub fn lab_for<'a>(&'a self, scenario: &'a Scenario) -> Option<&'a str> {
+        let bug = scenario.bug.as_deref().and_then(|name| self.bug(name));
+        let nemesis = scenario
             .nemesis
             .as_ref()
             .or(bug.map(|bug| &bug.profile.nemesis));
         let named = nemesis
             .into_iter()
             .flat_map(|nemesis| nemesis.kinds.iter().flatten().chain(nemesis.weights.keys()));
-        let listed = draft
+        let listed = scenario
             .injections
             .iter()
             .flatten()
@@ -133,7 +133,7 @@ impl TargetInfo {
         let mut kinds = named.chain(listed);
         let special = kinds.find(|kind| kind.is_of_power() || **kind == FaultKind::WriteFailure);
         let able = special.and_then(|kind| self.labs.iter().find(|lab| kind.is_possible_in(lab)));
-        let lab = draft.lab.as_ref().or(able).or(self.labs.first());
+        let lab = scenario.lab.as_ref().or(able).or(self.labs.first());
         lab.map(String::as_str)
     }
 

@@ -15,7 +15,6 @@ pub use difference::Difference;
 
 /// The environment variables by which programs find their libraries and runtimes. A plan records
 /// their values, although they come from the environment.
-#[doc(hidden)]
 pub const SEARCH_PATHS: [&str; 12] = [
     "CLASSPATH",
     "GEM_HOME",
@@ -35,7 +34,6 @@ pub const SEARCH_PATHS: [&str; 12] = [
 /// seed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Virtual {
     /// Decides, with the seed, the delays of calls and so the order of threads.
     #[serde(with = "seed")]
@@ -115,7 +113,6 @@ impl Virtual {
 /// An instruction of a program, written as `/box/work/server+0x1a2b`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-#[non_exhaustive]
 pub struct CodeAddress {
     /// The path of the program or library in the virtual lab. It is empty for code that is compiled
     /// at run time.
@@ -166,7 +163,6 @@ impl TryFrom<String> for CodeAddress {
 /// on.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Fingerprint {
     /// A hash of every system call, its time, and the bytes that it wrote.
     pub digest: String,

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 /// run pass; each of the others leaves a required check incomplete. Later releases may add more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Excuse {
     /// The exit is one of `expected_exits`.
     ExpectedExit,
@@ -99,7 +98,6 @@ pub enum Excuse {
 /// What an excuse holds responsible. That decides what a hunt does with the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Blame {
     /// The user or the definition of a fault says that this may happen.
     Declared,
@@ -115,7 +113,6 @@ pub enum Blame {
 
 /// What a symptom looks like, as far as that decides which causes it can have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Sign {
     /// A node ended with an exit code, also after a panic.
     Exit,
@@ -126,12 +123,17 @@ pub enum Sign {
     Abort,
     /// A node ended by SIGSEGV or SIGFPE.
     Segfault,
+    /// A node's output reports a panic or a failed assertion.
     Panic,
+    /// A node's output has a line that `findings.log` forbids.
     ForbiddenLine,
     /// Something that the run waited for did not come.
     Silence,
+    /// Replicas differ.
     Divergence,
+    /// Two nodes led in one term.
     TwoLeaders,
+    /// The history violates its property.
     WrongAnswer,
     /// The user's workload or check did not end well.
     Program,
@@ -233,13 +235,11 @@ impl Excuse {
     }
 
     /// Whether this can be the cause of such a symptom.
-    #[doc(hidden)]
     pub fn explains(self, sign: Sign) -> bool {
         self.scope().explains.contains(&sign)
     }
 
     /// Whether the excused symptom is a wait that timed out, which a starved machine can cause.
-    #[doc(hidden)]
     pub fn is_of_a_wait(self) -> bool {
         matches!(
             self,

@@ -17,7 +17,6 @@ pub use observations::{
 /// One thing that a run has to show before it passes. Later releases may add more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Proof {
     /// The run came to its end, and its recording is whole.
     Recording,
@@ -58,7 +57,6 @@ pub enum Proof {
 /// What a lab saw at the end of a run: the content of `ending.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct EndRecord {
     /// The required checks that the lab has completed.
     pub seen: BTreeSet<Proof>,
@@ -72,11 +70,9 @@ pub struct EndRecord {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unstarted: Option<String>,
     /// The last state of each node, if a simulation left keys unread or was broken off.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub states: Vec<String>,
     /// What else the run has seen and adjusted.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Observations::is_empty")]
     pub observations: Observations,
 }
@@ -86,7 +82,6 @@ impl EndRecord {
     pub const FILE: &'static str = "ending.json";
 
     /// The content of `ending.json`.
-    #[doc(hidden)]
     pub fn to_json(&self) -> String {
         serde_json::to_string(self).expect("a record is words") + "\n"
     }
@@ -95,7 +90,6 @@ impl EndRecord {
 /// Why a lab ended a run before the conductor did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum BreakOff {
     /// A simulation used up its events, as a loop of messages does.
     EventLimit,

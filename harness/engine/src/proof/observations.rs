@@ -10,8 +10,6 @@ use crate::units::nanos::Nanos;
 /// A part of `ending.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub struct Observations {
     /// The calls that no fault disturbed, for each function of which such a call has failed.
     pub calm_calls: BTreeMap<String, CalmCalls>,
@@ -80,8 +78,8 @@ pub struct Observations {
 /// Whether a run has replaced a leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum FailoverRecord {
+    /// Another node has taken over.
     Seen,
     /// No other node led, although a fault kept the leader from a majority for this long.
     Missed(Nanos),
@@ -90,7 +88,6 @@ pub enum FailoverRecord {
 /// The result of taking nodes away.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum MajorityRecord {
     /// After the faults, each node was part of a bare majority that served.
     Served,
@@ -103,7 +100,6 @@ pub enum MajorityRecord {
 /// A check that a run did not make, because the system neither shows nor promises what it needs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[doc(hidden)]
 pub enum Unchecked {
     /// No audit looked inside the nodes.
     Invariants,
@@ -113,6 +109,7 @@ pub enum Unchecked {
     Rule(String),
     /// No two replicas could be compared.
     Replicas,
+    /// Whether a replica that fell behind catches up.
     CatchingUp,
     /// The protocol promises no progress under a lasting fault, or no such fault came.
     Progress,
@@ -146,9 +143,8 @@ impl Unchecked {
 /// The calls of one function to nodes that had served since the last fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub struct CalmCalls {
+    /// The calls that succeeded.
     pub completed: u64,
     /// The calls that failed in a way which is an answer, as the acquire of a held lock may.
     pub refused: u64,
@@ -163,14 +159,14 @@ pub struct CalmCalls {
     /// If the function did not complete for a whole patience, how many calls failed in that time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_in_patience: Option<u64>,
+    /// The error of the last failed call.
     pub last_error: String,
 }
 
 /// Says that the cluster fell behind, so that the run made fewer calls at once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub struct LoweredLoad {
+    /// When the load was first lowered.
     pub since: Nanos,
     /// How many calls could be under way at the end of the run.
     pub calls_at_once: u32,
@@ -192,6 +188,7 @@ impl CalmCalls {
         self.relapses >= 10
     }
 
+    /// The calls that failed or were refused.
     pub fn unsuccessful(&self) -> u64 {
         self.failed.saturating_add(self.refused)
     }

@@ -11,7 +11,6 @@ use crate::units::nanos::Nanos;
 
 /// A node has exited, as a fault with `exits = true` allows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct DeclaredExit {
     /// The number of the fault's injection.
     pub injection: u64,
@@ -29,7 +28,6 @@ impl DeclaredExit {
     pub const FILE: &'static str = "exits.jsonl";
 
     /// The exit and the restart in a run's story.
-    #[doc(hidden)]
     pub fn moments(&self) -> Vec<Moment> {
         let node = self.node.to_string();
         let ended = Happening::Crashed {

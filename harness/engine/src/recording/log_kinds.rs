@@ -13,8 +13,6 @@ const KINDS_MAX: usize = 2_000;
 
 /// The different lines of a log, with `…` in place of counts, times, addresses and nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub struct LogKinds {
     /// The distinct log lines, with their varying parts masked.
     pub kinds: BTreeSet<String>,

@@ -8,7 +8,6 @@ use crate::units::nanos::Nanos;
 /// The sizes of a node's output files, noted whenever they have changed. Programs write times in
 /// many formats or not at all, so this is how a report finds the lines of a moment.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct OutputSizes {
     /// When the sizes were measured.
     pub time: Nanos,

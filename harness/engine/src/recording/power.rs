@@ -56,7 +56,6 @@ pub struct FailedRestart {
 /// The data that a node lost in a run to a rule of a [stricter disk](crate::DiskRules), and that
 /// ext4 would have kept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RuleEffect {
     /// The node that lost data.
     pub node: NodeName,
@@ -77,7 +76,6 @@ impl RuleEffect {
 }
 
 /// Says which system calls the lab has refused for the sake of power losses, and what helps.
-#[doc(hidden)]
 pub fn refusal_in_words(calls: &[String]) -> String {
     format!(
         "the lab refused {}, since a power loss cannot follow such writes; if the system needs \
@@ -88,7 +86,6 @@ pub fn refusal_in_words(calls: &[String]) -> String {
 
 impl Outage {
     /// Says what the nodes of one power loss have forgotten.
-    #[doc(hidden)]
     pub fn in_words(outages: &[Outage]) -> String {
         let mut words = Vec::from_iter(outages.iter().map(Outage::to_string)).join(", ");
         let mut outside = outages.iter().flat_map(|outage| &outage.forgot.outside);

@@ -8,7 +8,6 @@ use crate::units::nanos::Nanos;
 
 /// A thread that has stood still at a breakpoint while the others went on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct ThreadHold {
     /// When the thread reached the breakpoint.
     pub from: Nanos,
@@ -29,7 +28,6 @@ impl ThreadHold {
     pub const FILE: &str = "holds.jsonl";
 
     /// A hold without frames.
-    #[doc(hidden)]
     pub fn new(from: Nanos, until: Nanos, node: NodeName, at: CodeAddress) -> Self {
         ThreadHold {
             from,
@@ -43,7 +41,6 @@ impl ThreadHold {
 
 /// What a run has learnt by single-stepping its nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct CodeSample {
     /// The instructions before which another thread could get in the way: atomic ones, and stores
     /// to shared memory that the thread has just read, also within one instruction.

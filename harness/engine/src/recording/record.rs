@@ -38,7 +38,6 @@ pub struct InjectionRecord {
 
 impl InjectionRecord {
     /// When the fault was asked for, and when it was healed or given up.
-    #[doc(hidden)]
     pub fn time(&self, plan: &Plan, ending: Option<&EndRecord>) -> FaultTime {
         let mut until = self.ended_at;
         if let Some(ending) = ending {

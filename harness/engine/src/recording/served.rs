@@ -31,7 +31,6 @@ impl Served {
     }
 
     /// Takes the next event of a recorded run.
-    #[doc(hidden)]
     pub fn add(&mut self, event: &Event) {
         let (Process::Client(_), Some(now)) = (&event.process, event.time.map(Nanos)) else {
             return;

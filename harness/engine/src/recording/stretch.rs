@@ -13,7 +13,6 @@ const FIRST_STARTS: u32 = 3;
 
 /// How a run adapted to the speed of its machine and its nodes: the content of `stretch.json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Stretch {
     /// How long the cluster took to serve for the first time.
     #[serde(with = "span::text")]

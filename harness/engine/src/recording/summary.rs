@@ -151,7 +151,6 @@ pub enum Trouble {
 
 impl Trouble {
     /// Whether the injection has hit nothing.
-    #[doc(hidden)]
     pub fn is_idle(self) -> bool {
         matches!(self, Trouble::Idle | Trouble::Silent)
     }
@@ -224,7 +223,6 @@ impl RunSummary {
     }
 
     /// Updates that were answered. It leaves out those of the user's own model.
-    #[doc(hidden)]
     pub fn updates(&self) -> u64 {
         let rows = self.operations.iter();
         let updates = rows.filter(|(row, _)| commits::is_of_updates(row));
@@ -256,7 +254,6 @@ impl RunSummary {
     }
 
     /// The faults that have hit nothing.
-    #[doc(hidden)]
     pub fn idle_faults(&self) -> impl Iterator<Item = &InjectionTrouble> {
         self.troubles.iter().filter(|fault| fault.trouble.is_idle())
     }
@@ -267,7 +264,6 @@ impl RunSummary {
     }
 
     /// The power losses that have only killed their nodes.
-    #[doc(hidden)]
     pub fn idle_losses(&self) -> impl Iterator<Item = &InjectionTrouble> {
         self.idle_faults().filter(|fault| fault.kind.is_of_power())
     }

@@ -11,7 +11,6 @@ use super::template::{InCommand, Template, variables_in};
 /// A program that reads calls from its standard input and writes answers to its standard output.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ClientProgram {
     /// The program and its arguments. A scenario may give one line for `sh -c` instead.
     #[serde(deserialize_with = "command")]
@@ -24,7 +23,6 @@ pub struct ClientProgram {
 /// The settings shared by all HTTP requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Connection {
     /// Headers, in which `${NAME}` stands for a secret.
     #[serde(deserialize_with = "headers")]

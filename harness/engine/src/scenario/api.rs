@@ -118,7 +118,6 @@ impl Operation {
     }
 
     /// Whether any of its answers has this status.
-    #[doc(hidden)]
     pub fn lists(&self, status: u16) -> bool {
         let mut conditions = self
             .table()

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, Serializer};
 
 use super::access::{ClientProgram, Connection};
 use super::lifecycle::{Members, Setup, Variation};
@@ -18,7 +18,6 @@ use crate::workload::Offer;
 /// All that a scenario says about a system.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Description {
     /// How a node starts.
     pub start: Option<Start>,
@@ -63,6 +62,27 @@ pub struct Description {
     check: Option<TestProgram>,
 }
 
+/// A system that is only started and called as a map. `plan.toml` has its tables in another order
+/// than those of other systems, and the names of stored regressions are hashes of that text.
+#[derive(Serialize)]
+pub(crate) struct PlainSystem<'a> {
+    start: Option<&'a Start>,
+    ready: Option<&'a Ready>,
+    leader: Option<&'a LeaderLookup>,
+    #[serde(serialize_with = "in_plain_order")]
+    http: &'a Requests,
+}
+
+/// The operations that a [`PlainSystem`] may have.
+const PLAIN_OPERATIONS: [&str; 8] = [
+    "read", "write", "cas", "create", "contains", "remove", "append", "add",
+];
+
+fn in_plain_order<S: Serializer>(requests: &Requests, to: S) -> Result<S::Ok, S::Error> {
+    let names = PLAIN_OPERATIONS.into_iter();
+    to.collect_map(names.filter_map(|name| Some((name, requests.get(name)?))))
+}
+
 impl Description {
     /// The name of a node's role, and what the role changes.
     pub fn role(&self, node: &NodeName) -> Option<(&String, &Variation)> {
@@ -77,7 +97,6 @@ impl Description {
     }
 
     /// The operations that the system offers. Those of a client program are the `announced` ones.
-    #[doc(hidden)]
     pub fn offer(&self, announced: Option<&BTreeSet<String>>) -> Offer {
         let of_elements = ["contains", "remove"];
         if self.client.is_none() {
@@ -116,7 +135,7 @@ impl Description {
     }
 
     /// The values of all headers, in which `${NAME}` stands for a secret.
-    pub fn header_values(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn header_values(&self) -> impl Iterator<Item = &str> {
         let shared = self.connection.iter().map(|connection| &connection.headers);
         let local = self.replica.iter().flat_map(|replica| &replica.read);
         let requests = self.http.iter().map(|(_, request)| request).chain(local);
@@ -205,6 +224,25 @@ impl Description {
     /// The description's keys and tables, as text.
     pub(crate) fn to_toml(&self) -> String {
         toml::to_string(self).expect("a description is tables, words and numbers")
+    }
+
+    /// The description as a [`PlainSystem`], if it has nothing else.
+    pub(crate) fn as_plain(&self) -> Option<PlainSystem<'_>> {
+        let others = Description {
+            start: None,
+            ready: None,
+            leader: None,
+            http: Requests::default(),
+            ..self.clone()
+        };
+        let mut requests = self.http.iter();
+        let is_plain = requests.all(|(name, _)| PLAIN_OPERATIONS.contains(&name));
+        (is_plain && others == Description::default()).then_some(PlainSystem {
+            start: self.start.as_ref(),
+            ready: self.ready.as_ref(),
+            leader: self.leader.as_ref(),
+            http: &self.http,
+        })
     }
 
     /// Takes out the tables that any target can have.

@@ -12,7 +12,6 @@ use crate::units::span;
 /// Shell commands that run before the clients, in the order of the fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Setup {
     /// Runs for each node, before its first start.
     pub prepare: Option<Template<InSetup>>,
@@ -30,7 +29,6 @@ pub struct Setup {
 /// A change to the way a node starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct Variation {
     /// Replaces the command, unless it is empty.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -55,7 +53,6 @@ pub struct Variation {
 /// Shell commands that change the cluster's members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Members {
     /// Removes the node.
     pub leave: Template<InSetup>,

@@ -9,7 +9,6 @@ use super::start::{optional_pointer, path};
 /// How to read a node's own replica. Naming it promises that replicas do not diverge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ReplicaLookup {
     /// Whether the replica is read through the client program's `digest` operation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -29,7 +28,6 @@ pub struct ReplicaLookup {
 /// The request for a digest of a node's whole state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct DigestLookup {
     /// The path of the GET request.
     #[serde(deserialize_with = "path")]

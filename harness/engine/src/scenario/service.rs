@@ -9,7 +9,6 @@ use super::template::{Template, Vocabulary};
 
 /// The placeholders of the commands of a service.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum InService {}
 
 impl Vocabulary for InService {
@@ -22,7 +21,6 @@ impl Vocabulary for InService {
 /// nodes hits it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ServiceDescription {
     /// The service's program and its arguments.
     #[serde(deserialize_with = "command")]
@@ -40,8 +38,6 @@ pub struct ServiceDescription {
 
 /// A placeholder such as `{service.store.port}`, by which a node finds a service.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-#[doc(hidden)]
 pub struct ServiceWord<'a> {
     /// The name of the service.
     pub service: &'a str,

@@ -90,12 +90,6 @@ impl Default for PeerFormat {
 }
 
 impl Start {
-    /// Whether a node is told how to reach the others.
-    pub fn names_peers(&self) -> bool {
-        self.templates()
-            .any(|text| text.has("peers") || text.has("members"))
-    }
-
     pub(super) fn templates(&self) -> impl Iterator<Item = &Template<InStart>> {
         let files = self.files.iter().map(|file| &file.text);
         self.command.iter().chain(self.env.values()).chain(files)

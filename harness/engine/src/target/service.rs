@@ -7,7 +7,6 @@ use crate::scenario::{InService, ServiceDescription, Template};
 
 impl ServiceDescription {
     /// The programs of this service at `place`. It listens on the place's address for peers.
-    #[doc(hidden)]
     pub fn spec(&self, place: &ClusterNode, variables: &BTreeMap<String, String>) -> NodeSpec {
         let fill = |word: &str| value_of(word, place);
         let mut words = Template::filled_command(&self.command, variables, fill).into_iter();
@@ -34,7 +33,6 @@ impl ServiceDescription {
     }
 
     /// The shell command that has to succeed before the nodes start, if there is one.
-    #[doc(hidden)]
     pub fn ready_command(
         &self,
         place: &ClusterNode,

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 /// A system call by which a server changes what its disk keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum DiskCall {
     /// `fsync` and related system calls.
     Sync,
@@ -18,7 +17,6 @@ pub enum DiskCall {
 /// The calls that a trigger on `before` waits for. The default is every sync and rename.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct CallPattern {
     /// The kind of call.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -11,7 +11,6 @@ use crate::cluster::status::ClusterStatus;
 /// includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Awaited {
     /// An update has completed since the last triggered fault.
     Update,

@@ -7,7 +7,6 @@ use crate::cluster::status::{NodeStatus, Role};
 
 /// Something that a node did. Later releases may add events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum NodeEvent {
     /// The node has synced its disk.
     Sync {

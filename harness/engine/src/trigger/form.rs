@@ -15,7 +15,6 @@ const HEADER_BYTES: usize = 4;
 
 /// The feature that identifies a kind of message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Form {
     /// The fingerprint of the first words of a text. It is short, since a report shows it and a
     /// handshake may hold a secret.

@@ -9,7 +9,6 @@ use crate::fault::PlannedInjection;
 /// The events that a run's triggers observed, and their strikes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct StrikeLog {
     /// The triggered faults that took effect or may have, with their real times, as a plan would
     /// list them.
@@ -23,18 +22,15 @@ pub struct StrikeLog {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<u64>,
     /// Whether a trigger with `holds` has made faults stay, perhaps beyond the planned time.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_held: bool,
     /// The numbers, from 1, of the triggers that never fired.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unfired: BTreeSet<usize>,
 }
 
 /// How often one kind of event came while it was rare, and how often a trigger chose it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct RareCounts {
     /// How often the event occurred while it was rare.
     pub seen: u64,

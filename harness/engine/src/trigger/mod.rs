@@ -37,7 +37,6 @@ pub use strike::Strike;
 /// `[[triggers]]` table of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Trigger {
     /// The faults of which the trigger draws one each time it fires. One that is listed twice is
     /// twice as likely.
@@ -122,7 +121,6 @@ pub struct Trigger {
 /// strikes, and the time does not count towards the run's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, expecting = "a table with `updates`")]
-#[non_exhaustive]
 pub struct Backlog {
     /// The number of updates to miss.
     pub updates: u64,
@@ -134,7 +132,6 @@ pub struct Backlog {
 /// The events that a trigger waits for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum EventPattern {
     /// A node has synced its disk.
     Sync,

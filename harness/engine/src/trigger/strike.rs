@@ -9,7 +9,6 @@ use crate::fault::{FailingWrites, Fault, FaultKind, Flaws, Selector};
 
 /// The fault that a trigger injects at the node of its event. Later releases may add strikes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Strike {
     /// Kills the node.
     Kill,

@@ -392,22 +392,6 @@ fn colliding(usual: &WorkloadParams, keys: u32, updates: u32) -> WorkloadParams 
 }
 
 impl WorkloadKind {
-    /// The kinds whose objects are judged by linearizability. [`all`](Self::all) has every kind.
-    pub const ALL: [WorkloadKind; 12] = [
-        WorkloadKind::Kv,
-        WorkloadKind::Register,
-        WorkloadKind::CasRegister,
-        WorkloadKind::Counter,
-        WorkloadKind::Append,
-        WorkloadKind::Propose,
-        WorkloadKind::Set,
-        WorkloadKind::Queue,
-        WorkloadKind::Log,
-        WorkloadKind::Lock,
-        WorkloadKind::Election,
-        WorkloadKind::Barrier,
-    ];
-
     /// Whether its calls are transactions, which are judged at an isolation level.
     pub fn is_transactional(self) -> bool {
         self.model() == Model::Txn

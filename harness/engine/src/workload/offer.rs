@@ -24,7 +24,6 @@ const CANDIDATES: [(WorkloadKind, &[&str]); 13] = [
 ];
 
 /// The operations of `[system.http]`, or those that a client program has announced.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offer {
     pub(crate) names: BTreeSet<String>,

@@ -479,13 +479,13 @@ fn signals_that_answer_nothing_change_nothing() {
 
 #[cfg(slow_tests)]
 mod slow {
-    use testimony_engine::{WorkloadDraft, WorkloadKind};
+    use testimony_engine::WorkloadDraft;
 
     use super::*;
 
     #[test]
     fn every_workload_and_cluster_size_comes_to_its_end() {
-        for (seed, name) in (0..).zip(WorkloadKind::ALL) {
+        for (seed, name) in (0..).zip(crate::fixture::LINEARIZABLE) {
             for nodes in 1..=7 {
                 let workload = WorkloadDraft {
                     name: Some(name),

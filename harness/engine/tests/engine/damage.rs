@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use testimony_engine::{Fault, FaultKind, Plan, PlanError, Scenario, Selector, TargetInfo};
 
-use crate::fixture::{draft, target};
+use crate::fixture::{basic_faults, draft, target};
 
 fn planned(seed: u64, scenario: &str) -> Result<Plan, PlanError> {
     let target = TargetInfo {
-        faults: FaultKind::ALL.into(),
+        faults: BTreeSet::from_iter(basic_faults()),
         beyond: FaultKind::on_request().collect(),
         ..target()
     };

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use testimony_engine::{BugInfo, FaultKind, NemesisDraft, Plan, RunProfile, Scenario, TargetInfo};
+use testimony_engine::{
+    BugInfo, FaultKind, NemesisDraft, Plan, RunProfile, Scenario, TargetInfo, WorkloadKind,
+};
 use testimony_history::Model;
 
 pub(crate) fn target() -> TargetInfo {
@@ -64,4 +66,26 @@ pub(crate) fn short_plan(seed: u64, seconds: u64) -> Plan {
 
 pub(crate) fn resolve(draft: Scenario) -> Plan {
     Plan::resolve(draft, &target()).unwrap()
+}
+
+/// The workloads whose objects are judged by linearizability.
+pub(crate) const LINEARIZABLE: [WorkloadKind; 12] = [
+    WorkloadKind::Kv,
+    WorkloadKind::Register,
+    WorkloadKind::CasRegister,
+    WorkloadKind::Counter,
+    WorkloadKind::Append,
+    WorkloadKind::Propose,
+    WorkloadKind::Set,
+    WorkloadKind::Queue,
+    WorkloadKind::Log,
+    WorkloadKind::Lock,
+    WorkloadKind::Election,
+    WorkloadKind::Barrier,
+];
+
+/// The kinds that the table has before the power losses. The later ones have tests of their own.
+pub(crate) fn basic_faults() -> Vec<FaultKind> {
+    let kinds = FaultKind::known();
+    kinds.take_while(|kind| !kind.is_of_power()).collect()
 }

@@ -169,24 +169,6 @@ fn clients_that_cannot_read_cannot_stop_updating() {
 }
 
 #[test]
-fn transactions_get_a_first_run_only_if_the_workload_is_open() {
-    let first = |scenario: &str| {
-        let mut target = target();
-        target.models.push(testimony_history::Model::Txn);
-        let hunt = Hunt::new(
-            Scenario::from_toml(scenario).unwrap(),
-            target,
-            Choices::new(),
-        )
-        .unwrap();
-        let draft = hunt.first_run_of_transactions(0)?;
-        Some(Plan::resolve(draft, hunt.target()).unwrap())
-    };
-    assert!(first("").unwrap().workload.name.is_transactional());
-    assert_eq!(first("workload.name = 'kv'"), None);
-}
-
-#[test]
 fn watches_get_runs_of_their_own_with_only_the_faults_that_the_scenario_allows() {
     let watching = |scenario: &str| {
         let mut target = target();

@@ -468,3 +468,28 @@ fn what_is_never_taken_out_or_wanted_cannot_be_judged() {
     assert!(refused(WorkloadKind::Set, releases).contains("release"));
     assert!(refused(WorkloadKind::Log, reads).contains("the mix has no update"));
 }
+
+/// The name of a regression is a hash of its text, and `keep` replaces only one that prints as it
+/// was written.
+#[test]
+fn the_tables_of_a_system_keep_their_places_in_a_plan() {
+    let requests = "[system.http]\nread = { path = '/{key}', value = 'body', ok = 200 }\n\
+                    add = { path = '/{key}/{value}', ok = 200 }";
+    let tables = |more: &str| {
+        let stored = format!(
+            "{}\n[variables]\nA = '1'\n{more}\n{requests}",
+            plan(1).to_toml()
+        );
+        let text = Plan::from_toml(&stored).unwrap().to_toml();
+        let is_listed = |line: &&str| line.starts_with("[system") || *line == "[variables]";
+        Vec::from_iter(text.lines().filter(is_listed)).join(" ")
+    };
+    assert_eq!(
+        tables(""),
+        "[system.http.read] [system.http.add] [variables]"
+    );
+    assert_eq!(
+        tables("[system]\nunprivileged = true"),
+        "[variables] [system] [system.http.add] [system.http.read]"
+    );
+}

@@ -44,10 +44,13 @@ fn losses(plan: &Plan) -> Vec<Loss> {
 }
 
 #[test]
-fn programs_of_the_first_release_draw_none() {
+fn the_nemesis_all_draws_none() {
     let all =
         Scenario::from_toml("seed = 1\nlab = 'netns'\ntime = '20m'\nnemesis = 'all'").unwrap();
-    for target in [offering(FaultKind::ALL), offering(FaultKind::of_crashes())] {
+    for target in [
+        offering(crate::fixture::basic_faults()),
+        offering(FaultKind::of_crashes()),
+    ] {
         let plan = Plan::resolve(all.clone(), &target).unwrap();
         assert!(plan.injections.len() > 500 && losses(&plan).is_empty());
     }

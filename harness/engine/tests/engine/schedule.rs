@@ -7,10 +7,12 @@ use proptest::prelude::*;
 use testimony_engine::nemesis::schedule;
 use testimony_engine::{Fault, FaultKind, NemesisParams, PlannedInjection, SpanRange};
 
+use crate::fixture::basic_faults;
+
 const TIME: Duration = Duration::from_secs(30);
 
 fn default_schedule(seed: u64) -> Vec<PlannedInjection> {
-    schedule(seed, &NemesisParams::of(FaultKind::ALL), 5, TIME)
+    schedule(seed, &NemesisParams::of(basic_faults()), 5, TIME)
 }
 
 fn takes_nodes_down(fault: &Fault) -> bool {
@@ -74,12 +76,12 @@ proptest! {
         gap in spans(),
         overlap in 0_u32..=100,
         swarm: bool,
-        weights in proptest::collection::btree_map(0..FaultKind::ALL.len(), 0_u32..5, 0..19),
+        weights in proptest::collection::btree_map(0..basic_faults().len(), 0_u32..5, 0..19),
     ) {
         // Faults of no length make a schedule of any number of them: that is what was asked for.
         prop_assume!(duration.max > Duration::from_millis(50));
         let weights: BTreeMap<FaultKind, u32> =
-            weights.into_iter().map(|(index, w)| (FaultKind::ALL[index], w)).collect();
+            weights.into_iter().map(|(index, w)| (basic_faults()[index], w)).collect();
         let mut params = NemesisParams::of([]);
         params.weights = weights;
         params.duration = duration;
@@ -135,14 +137,14 @@ fn over_many_seeds_every_kind_is_drawn_and_every_run_lacks_some() {
         let drawn = default_schedule(seed);
         let kinds: BTreeSet<FaultKind> = drawn.iter().map(|injection| injection.kind).collect();
         assert!(
-            kinds.len() < FaultKind::ALL.len(),
+            kinds.len() < basic_faults().len(),
             "a swarm switches some off"
         );
         assert!(kinds.len() >= 3, "seed {seed} draws {kinds:?}");
         overlapping += usize::from(drawn.windows(2).any(|pair| overlap(&pair[0], &pair[1])));
         all.extend(kinds);
     }
-    assert_eq!(all, FaultKind::ALL.into());
+    assert_eq!(all, BTreeSet::from_iter(basic_faults()));
     assert!(
         overlapping > 150,
         "faults overlap in {overlapping} of 200 schedules"
@@ -151,7 +153,7 @@ fn over_many_seeds_every_kind_is_drawn_and_every_run_lacks_some() {
 
 #[test]
 fn one_kind_alone_fills_the_time_unless_it_is_for_good() {
-    for kind in FaultKind::ALL {
+    for kind in basic_faults() {
         let drawn = schedule(1, &NemesisParams::of([kind]), 5, TIME);
         if kind.is_for_good() {
             assert_eq!(drawn.len(), 1, "{kind}");
@@ -169,7 +171,7 @@ fn one_kind_alone_fills_the_time_unless_it_is_for_good() {
 fn kinds_that_a_small_cluster_cannot_have_are_never_drawn() {
     for seed in 0..50 {
         for nodes in 1..4 {
-            let drawn = schedule(seed, &NemesisParams::of(FaultKind::ALL), nodes, TIME);
+            let drawn = schedule(seed, &NemesisParams::of(basic_faults()), nodes, TIME);
             assert!(!drawn.is_empty());
             assert!(
                 drawn

@@ -38,7 +38,7 @@ fn written(call: &Call) -> Option<Value> {
 #[test]
 fn no_value_is_written_twice() {
     for seed in prerequisites::seeds(1) {
-        for kind in WorkloadKind::ALL {
+        for kind in crate::fixture::LINEARIZABLE {
             let values: Vec<Value> = calls_of(seed, kind).iter().filter_map(written).collect();
             let distinct: BTreeSet<&Value> = values.iter().collect();
             assert_eq!(distinct.len(), values.len(), "{kind}");
@@ -68,7 +68,7 @@ fn an_appended_token_is_never_part_of_another() {
 #[cfg(slow_tests)]
 #[test]
 fn each_workload_makes_its_own_operations_and_all_of_its_mix() {
-    for kind in WorkloadKind::ALL {
+    for kind in crate::fixture::LINEARIZABLE {
         let made: BTreeSet<Function> = calls_of(2, kind).into_iter().map(|call| call.f).collect();
         let mixed: BTreeSet<Function> = kind
             .default_mix()

@@ -19,7 +19,6 @@ const MESSAGES_MAX: u32 = 8;
 
 /// The result of one conformance test of a client program.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Finding {
     /// The behaviour expected of an honest program.
     pub claim: &'static str,

@@ -77,14 +77,13 @@ fn faults(
     external: Option<&External>,
     connected: bool,
 ) -> impl Iterator<Item = FaultKind> {
-    use FaultKind::{IsolateLeader, KillLeader, Lie, LoseLeader, PauseLeader, WipeDisk};
+    use FaultKind::{IsolateLeader, KillLeader, PauseLeader};
     let runs_elsewhere = external.is_some();
     let has_commands = external.is_some_and(|external| !external.faults.is_empty());
     let led = system.is_led();
     let fits = move |kind: &FaultKind| match kind {
         FaultKind::Command => has_commands,
         _ if runs_elsewhere => false,
-        WipeDisk | Lie | LoseLeader => false,
         FaultKind::Membership => system.members.is_some(),
         kind if kind.asks_an_operator() => false,
         IsolateLeader => led && connected,
@@ -93,7 +92,8 @@ fn faults(
     };
     let upgrade = system.upgrade.as_ref().map(|_| FaultKind::RollingUpgrade);
     let claimed = system.survives.iter().map(|damage| (*damage).into());
-    let usual = FaultKind::ALL.into_iter().filter(fits);
+    let usual = FaultKind::of_crashes().chain(FaultKind::of_consensus());
+    let usual = usual.chain([FaultKind::Command]).filter(fits);
     usual.chain(upgrade).chain(claimed)
 }
 
@@ -126,7 +126,7 @@ mod tests {
             start.command = ['./server', '{ip}', '{port}', '{peers}']
             client = { command = './client', leader = true }";
         let draft = Scenario::from_toml(scenario).unwrap();
-        let target = info_of(&draft.system.as_ref().unwrap(), &draft);
+        let target = info_of(draft.system.as_ref().unwrap(), &draft);
         let hunt = Hunt::new(draft, target, Choices::default()).unwrap();
 
         let workload_of = |seed| {

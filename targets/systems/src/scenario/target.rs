@@ -174,8 +174,7 @@ impl OwnTarget {
     fn workload_for(&self, options: &ClientOptions) -> WorkloadKind {
         match &self.plan {
             Some(plan) => plan.workload.name,
-            None => WorkloadKind::ALL
-                .into_iter()
+            None => WorkloadKind::all()
                 .find(|kind| kind.model() == options.model)
                 .unwrap_or_default(),
         }

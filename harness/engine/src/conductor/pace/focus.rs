@@ -50,14 +50,14 @@ pub(in crate::conductor) struct Focus {
 
 impl Focus {
     /// Returns `None` if the plan has one rate throughout.
-    pub(in crate::conductor) fn new(spec: &Plan) -> Option<Self> {
-        let calm_rate = spec.keys.calm_rate?;
-        if calm_rate >= spec.rate || spec.script.is_some() {
+    pub(in crate::conductor) fn new(plan: &Plan) -> Option<Self> {
+        let calm_rate = plan.keys.calm_rate?;
+        if calm_rate >= plan.rate || plan.script.is_some() {
             return None;
         }
         Some(Focus {
             calm_rate,
-            lead: Duration::from_secs(1) * FocusEvent::BeforeFault.calls() / spec.rate / 2,
+            lead: Duration::from_secs(1) * FocusEvent::BeforeFault.calls() / plan.rate / 2,
             calls_left: 0,
             calls_earned: 0,
             announced: None,

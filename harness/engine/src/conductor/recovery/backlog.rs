@@ -12,7 +12,6 @@ use crate::units::nanos::Nanos;
 impl Conductor {
     /// Decides whether a simulation goes on waiting for `nodes`, which have had `limit` from
     /// `since` on. While they advance it does, and lowers its load.
-    #[doc(hidden)]
     pub fn judge_overdue(
         &mut self,
         now: Nanos,
@@ -28,7 +27,6 @@ impl Conductor {
     }
 
     /// Whether the run has lowered its load, and so may take far longer than planned.
-    #[doc(hidden)]
     pub fn has_lowered_load(&self) -> bool {
         self.load.lowered().is_some()
     }

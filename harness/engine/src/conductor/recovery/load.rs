@@ -67,13 +67,13 @@ pub(in crate::conductor) struct LoadLimit {
 }
 
 impl LoadLimit {
-    pub(in crate::conductor) fn new(spec: &Plan) -> Self {
+    pub(in crate::conductor) fn new(plan: &Plan) -> Self {
         LoadLimit {
-            may_lower: spec.keys.require_recovery.is_none(),
-            call_timeout: spec.call_timeout,
-            outage_max: spec.recovery,
-            clients: spec.clients,
-            calls_at_once: spec.clients,
+            may_lower: plan.keys.require_recovery.is_none(),
+            call_timeout: plan.call_timeout,
+            outage_max: plan.recovery,
+            clients: plan.clients,
+            calls_at_once: plan.clients,
             ..LoadLimit::default()
         }
     }

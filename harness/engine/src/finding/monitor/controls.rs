@@ -25,7 +25,6 @@ impl Monitor {
     }
 
     /// Whether the run waits for its nodes, so that the lab has to ask their services too.
-    #[doc(hidden)]
     pub fn asks_services(&self, now: Nanos) -> bool {
         let is_late = self
             .healed_at()
@@ -40,7 +39,6 @@ impl Monitor {
     }
 
     /// A service that was asked at `asked_at` has not answered.
-    #[doc(hidden)]
     pub fn service_failed(&mut self, asked_at: Nanos, now: Nanos) {
         if !self.was_service_disturbed(asked_at) {
             self.controls.service_failed_at = Some(now);

@@ -26,7 +26,6 @@ impl Monitor {
     /// Records that a node has ended by itself, as [`exited`](Self::exited) does. `shortage` says
     /// whether the machine lacked memory or disk space. Returns whether the scenario or a fault
     /// explains the exit.
-    #[doc(hidden)]
     pub fn exited_with(
         &mut self,
         now: Nanos,
@@ -67,7 +66,6 @@ impl Monitor {
     /// Records that a node has exited while the lab was doing something to it, such as stopping it
     /// or healing its disk. The `occasion` says what. No restart is scheduled, since the lab either
     /// restarts the node itself or no longer needs it.
-    #[doc(hidden)]
     pub fn exited_on(
         &mut self,
         occasion: Occasion,
@@ -95,13 +93,11 @@ impl Monitor {
     }
 
     /// Says when the lab last failed a disk call of a node. That may explain its next lines.
-    #[doc(hidden)]
     pub fn disk_call_failed(&mut self, at: Nanos, node: &NodeName) {
         self.faults.calls_failed_at.insert(node.clone(), at);
     }
 
     /// A node has outlived a failure of its writes: it has written again, and has answered.
-    #[doc(hidden)]
     pub fn went_on_after_disk(&mut self, node: NodeName) {
         self.faults.past_broken_disk.insert(node);
     }

@@ -26,20 +26,17 @@ const STARVED_PARTS: u32 = 4;
 impl Monitor {
     /// The nodes that the lab has to add to the members now, although they may be members. It
     /// reports each result to [`member_answered`](Self::member_answered).
-    #[doc(hidden)]
     pub fn take_member_requests(&mut self, now: Nanos) -> Vec<NodeName> {
         self.members.take_requests(now)
     }
 
     /// The cluster has confirmed that the node is a member, or has failed to.
-    #[doc(hidden)]
     pub fn member_answered(&mut self, now: Nanos, node: &NodeName, is_member: bool) {
         self.members.answered(now, node, is_member);
     }
 
     /// Returns whether every removed node is confirmed as a member again. If so, it records
     /// [`Proof::Members`].
-    #[doc(hidden)]
     pub fn has_all_members(&mut self) -> bool {
         let has_all = self.outsiders().is_empty();
         if has_all {
@@ -50,7 +47,6 @@ impl Monitor {
 
     /// Returns whether to stop waiting for removed nodes to be members again. If the time limit is
     /// the reason, it reports those nodes.
-    #[doc(hidden)]
     pub fn give_up_members(&mut self, now: Nanos) -> bool {
         if self.is_decided() || self.faults.has_unhealed() {
             return true;
@@ -162,7 +158,6 @@ impl Monitor {
 
     /// Reports that the workload program has completed no operation after the last heal.
     /// `was_awaited` says that the lab could follow its operations, and waited for the whole limit.
-    #[doc(hidden)]
     pub fn workload_stalled(&mut self, now: Nanos, was_awaited: bool) {
         if self.has_any_died() {
             return;
@@ -211,32 +206,27 @@ impl Monitor {
     }
 
     /// Records that a check which the run needs in order to pass has succeeded.
-    #[doc(hidden)]
     pub fn saw(&mut self, proof: Proof) {
         self.end.seen.insert(proof);
     }
 
     /// Records that the lab has refused this system call, now or earlier.
-    #[doc(hidden)]
     pub fn refused_call(&mut self, now: Nanos, name: &str) {
         let refused = &mut self.end.observations.refused_calls;
         refused.entry(name.to_owned()).or_insert(now);
     }
 
     /// Records that no node wrote anything in which to search for the scenario's patterns.
-    #[doc(hidden)]
     pub fn saw_no_output(&mut self) {
         self.end.observations.has_no_output = true;
     }
 
     /// Records that the run cannot make a check. It then does not owe that check's proof.
-    #[doc(hidden)]
     pub fn cannot_check(&mut self, unchecked: Unchecked) {
         self.end.observations.unchecked.insert(unchecked);
     }
 
     /// Whether the scenario lets a stall be a finding at this time.
-    #[doc(hidden)]
     pub fn judges_stalls(&self, now: Nanos) -> bool {
         self.rules.stall
             && self.faults.damaged.is_empty()
@@ -244,39 +234,33 @@ impl Monitor {
     }
 
     /// How long a real cluster gets to recover, and its replicas to become equal.
-    #[doc(hidden)]
     pub fn limit(&self) -> Duration {
         self.patience.limit(self.rules.patience)
     }
 
     /// Whether the cluster still has time to recover. That counts from the last heal, leaves out
     /// the time in which the machine was starved, and goes on while a node advances.
-    #[doc(hidden)]
     pub fn is_patient_after_heal(&self, now: Nanos) -> bool {
         !matches!(self.judge_cluster_recovery(now), Waiting::Over(_))
     }
 
     /// When the time of faults was over and all of them were healed, if that has happened.
-    #[doc(hidden)]
     pub fn healed_at(&self) -> Option<Nanos> {
         Some(self.recovery?.since)
     }
 
     /// When a fault last began or ended, if there was any.
-    #[doc(hidden)]
     pub fn last_fault_at(&self) -> Option<Nanos> {
         self.faults.last_change
     }
 
     /// Whether a fault has begun and is not known to be healed.
-    #[doc(hidden)]
     pub fn is_under_fault(&self) -> bool {
         self.faults.in_effect().next().is_some()
     }
 
     /// The final checks that have succeeded until `now`, and whether the machine was overloaded
     /// since the last heal.
-    #[doc(hidden)]
     pub fn end_record(&self, now: Nanos) -> EndRecord {
         let mut record = self.end.clone();
         record

@@ -479,7 +479,6 @@ impl Monitor {
 /// The silences that only the lab sees.
 impl Monitor {
     /// A node did not answer once its disk was healed, so the lab has restarted it.
-    #[doc(hidden)]
     pub fn silent_after_disk(&mut self, now: Nanos, node: NodeName) {
         let text = format!("{node} did not answer after its disk had failed.");
         let finding = Finding::new(FindingKind::Stall, now, vec![node], text);
@@ -491,7 +490,6 @@ impl Monitor {
     }
 
     /// The cluster had stored a small value, and has been silent since the write of a padded one.
-    #[doc(hidden)]
     pub fn hung_on_value(&mut self, now: Nanos, bytes: usize) {
         let text = format!(
             "The cluster stored a number, but hung for {} after the write of a text of {bytes} \

@@ -6,7 +6,6 @@ use crate::finding::output::is_panic;
 use crate::units::pattern::LinePattern;
 
 /// What a monitor looks for in the nodes' output. Another thread can search with it.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct LineSieve {
     forbidden: Vec<LinePattern>,
@@ -25,7 +24,7 @@ impl LineSieve {
 }
 
 impl Monitor {
-    #[doc(hidden)]
+    /// A sieve for the lines that this monitor's rules could act on.
     pub fn line_sieve(&self) -> LineSieve {
         let expected = self.rules.expected_exits.iter();
         let expected = expected.filter_map(|exit| exit.log.as_deref());

@@ -22,14 +22,12 @@ pub(super) struct Refusals {
 impl Monitor {
     /// Notes where the log on a node's disk ends. A follower may have to fetch a long log before
     /// any of it can be committed.
-    #[doc(hidden)]
     pub fn log_ends_at(&mut self, node: &NodeName, index: u64) {
         self.advances.log_ends.insert(node.clone(), index);
     }
 
     /// Notes that the cluster has completed a call whose client had stopped waiting. That is an
     /// advance of all nodes, since their calls may wait in the queue of one.
-    #[doc(hidden)]
     pub fn answered_late(&mut self, now: Nanos) {
         for node in &self.nodes {
             self.advances.note(node, self.patience.begin(now));

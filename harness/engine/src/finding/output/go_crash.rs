@@ -6,7 +6,6 @@ const LINES_MAX: usize = 8;
 
 /// Takes the lines of a program's standard error, and keeps the beginning of its latest crash.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct GoCrash {
     beginning: Vec<String>,
     last_line: String,

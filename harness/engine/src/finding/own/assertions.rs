@@ -153,7 +153,6 @@ impl Assertions {
     }
 
     /// How many of the lines that were read say that an assertion was met.
-    #[doc(hidden)]
     pub fn hits(&self) -> u64 {
         self.hits
     }

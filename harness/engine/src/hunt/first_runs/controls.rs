@@ -41,7 +41,6 @@ const SERVING_TIME: Duration = Duration::from_secs(5);
 const BRIEF_WAIT: Duration = Duration::from_secs(1);
 
 /// A run that shows whether one group of faults reaches the system.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Control {
@@ -53,7 +52,6 @@ pub enum Control {
 }
 
 /// What a control has shown. Of those of several shards, the greatest counts.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub enum ControlOutcome {
@@ -97,7 +95,6 @@ impl Control {
 impl Hunt {
     /// The controls for the faults that the hunt may draw. A simulated node has no links and no
     /// disk but the simulator's, and needs none.
-    #[doc(hidden)]
     pub fn controls(&self) -> Vec<Control> {
         if self.is_simulated() {
             return Vec::new();
@@ -112,7 +109,6 @@ impl Hunt {
     ///
     /// # Errors
     /// The control's outcome, if no run could show anything.
-    #[doc(hidden)]
     pub fn draft_of_control(
         &self,
         control: Control,

@@ -39,8 +39,8 @@ const AT_DISK_CALLS: DiskCallPercents = DiskCallPercents {
 /// that of a slow system.
 pub(super) fn fits(run: &Run<'_>) -> bool {
     let hunt = run.hunt;
-    let draft = &hunt.scenario;
-    let is_open = draft.time.is_none() && draft.rate.is_none() && hunt.pace().is_none();
+    let scenario = &hunt.scenario;
+    let is_open = scenario.time.is_none() && scenario.rate.is_none() && hunt.pace().is_none();
     let is_wanted = hunt.keys.backlog.map_or(is_open, |updates| updates > 0);
     is_wanted && hunt.may_add_triggers() && hunt.load.is_drawn && strike(run).is_some()
 }

@@ -63,12 +63,12 @@ pub(super) fn draw(run: &Run<'_>, scenario: &mut Scenario) {
 }
 
 pub(super) fn has_room_for(run: &Run<'_>, share: Share) -> bool {
-    let draft = &run.hunt.scenario;
-    if draft.injections.is_some() {
+    let scenario = &run.hunt.scenario;
+    if scenario.injections.is_some() {
         return false;
     }
     let tour = injections(run, share);
-    !tour.is_empty() && draft.time.is_none_or(|time| end_of(&tour) < time)
+    !tour.is_empty() && scenario.time.is_none_or(|time| end_of(&tour) < time)
 }
 
 pub(super) fn draw_share(run: &Run<'_>, share: Share, scenario: &mut Scenario) {

@@ -22,10 +22,10 @@ const NODES: &str = "nodes";
 const WEIGHTED_SHARE: usize = 4;
 
 /// Something that the user has asked for. A hunt passes only with a judged run that had it.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Debt {
+    /// Any fault at all.
     SomeFault,
     /// Another leader. It is owed once a run's fault has taken the leader away.
     Failover,
@@ -33,14 +33,18 @@ pub enum Debt {
     Fault(FaultKind),
     /// One entry of a list in `[hunt]`: a value, or a range.
     Value {
+        /// The setting or variable.
         name: String,
+        /// The entry, as the scenario has it.
         entry: String,
     },
     /// A function of an operation that the user's system offers.
     Operation(String),
     /// A trigger of the scenario, with its number from 1 and its event in words.
     Trigger {
+        /// The trigger's place in the scenario.
         number: usize,
+        /// The event that it waits for.
         on: String,
     },
 }
@@ -143,7 +147,6 @@ pub(in crate::hunt) enum Dealt {
 
 impl Hunt {
     /// All that the scenario asks of the hunt.
-    #[doc(hidden)]
     pub fn debts(&self) -> BTreeSet<Debt> {
         let mut debts = BTreeSet::from_iter(self.weighted_faults().into_iter().map(Debt::Fault));
         if !self.fault_kinds().is_empty() {
@@ -164,7 +167,6 @@ impl Hunt {
     }
 
     /// Whether [`Debt::Failover`] can fall due.
-    #[doc(hidden)]
     pub fn requires_failover(&self) -> bool {
         self.usual.keys.require_failover == Some(true)
     }

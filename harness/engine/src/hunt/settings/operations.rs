@@ -80,14 +80,12 @@ fn draft_of(kind: WorkloadKind, mix: Mix, scenario: &Scenario) -> WorkloadDraft 
 impl Hunt {
     /// The workloads that the hunt runs besides the usual one, because the system offers their
     /// operations.
-    #[doc(hidden)]
     pub fn further_workloads(&self) -> Vec<WorkloadKind> {
         let further = self.offered.0.iter().skip(1);
         further.map(|(kind, _)| *kind).collect()
     }
 
     /// The operations that the user's system offers, and that none of the hunt's workloads calls.
-    #[doc(hidden)]
     pub fn uncalled_operations(&self) -> BTreeSet<String> {
         match self.usual.offer() {
             Some(offer) if !self.offered.0.is_empty() => offer.left_out_by(&self.offered.0),

@@ -67,23 +67,23 @@ impl Limit {
 
     /// Checks a value of the plan against this limit. Returns the value and advice if it is out of
     /// range, and `None` if it is valid or not set.
-    fn excess_in(&self, spec: &Plan) -> Option<Excess> {
+    fn excess_in(&self, plan: &Plan) -> Option<Excess> {
         match self {
             Limit::None => None,
             Limit::Count {
                 value,
                 range,
                 advice,
-            } => out_of_range(value(spec)?, range, advice),
+            } => out_of_range(value(plan)?, range, advice),
             Limit::Share(value) => {
-                out_of_range(value(spec)?, &(0.0..=1.0), "give a share from 0 to 1")
+                out_of_range(value(plan)?, &(0.0..=1.0), "give a share from 0 to 1")
             }
-            Limit::PositiveSpan(value) if value(spec)?.is_zero() => Some(Excess {
+            Limit::PositiveSpan(value) if value(plan)?.is_zero() => Some(Excess {
                 value: "0s".to_owned(),
                 advice: "give a duration above zero, for example 1s",
             }),
-            Limit::Span(value) | Limit::PositiveSpan(value) => too_long(value(spec)?),
-            Limit::Other(excess_in) => excess_in(spec),
+            Limit::Span(value) | Limit::PositiveSpan(value) => too_long(value(plan)?),
+            Limit::Other(excess_in) => excess_in(plan),
         }
     }
 }
@@ -115,12 +115,12 @@ fn too_long(duration: Duration) -> Option<Excess> {
 }
 
 /// Refuses the key `disk` in a lab without power losses, where a run would pass without testing it.
-pub(super) fn disk(spec: &Plan) -> Option<Excess> {
-    if spec.keys.disk.is_empty() || FaultKind::PowerLoss.is_possible_in(&spec.lab) {
+pub(super) fn disk(plan: &Plan) -> Option<Excess> {
+    if plan.keys.disk.is_empty() || FaultKind::PowerLoss.is_possible_in(&plan.lab) {
         return None;
     }
     Some(Excess {
-        value: spec.keys.disk.clone().into(),
+        value: plan.keys.disk.clone().into(),
         advice: "only a lab with power losses has such a disk; set `lab` to \"netns\" or \"virtual\"",
     })
 }

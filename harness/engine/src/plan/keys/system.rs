@@ -13,8 +13,8 @@ use crate::scenario::{Aim, OPERATIONS};
 pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// whether nodes must not run as root
     "system.unprivileged": Boolean = "true", default "false" {
-        ignored_by_lab: |spec, _| {
-            !spec.starts_programs() && spec.system.as_ref().is_some_and(|system| system.unprivileged)
+        ignored_by_lab: |plan, _| {
+            !plan.starts_programs() && plan.system.as_ref().is_some_and(|system| system.unprivileged)
         },
     }
     /// the [damage to data](faults.md#damaged-data) that joins the default faults
@@ -182,8 +182,8 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// `contains`
     "system.faults": Map(&Table) = r#"{ flush = { inject = "./admin flush {node}" } }"# {
         overlay: extend!(own_test.faults),
-        ignored_by_lab: |spec, _| {
-            spec.lab_kind().is_simulated() && !spec.keys.own_test.faults.is_empty()
+        ignored_by_lab: |plan, _| {
+            plan.lab_kind().is_simulated() && !plan.keys.own_test.faults.is_empty()
         },
     }
     /// applies the fault

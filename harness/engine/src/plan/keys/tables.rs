@@ -40,23 +40,23 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
     /// how to treat a panic in the log of a node that keeps running
     "findings.panic": Word(names::<PanicRule>) = r#""warning""#, default "`finding`" {
         overlay: replace!(findings.panic),
-        ignored_by_lab: |spec, _| {
-            !spec.starts_programs() && spec.keys.findings.panic != FindingRules::default().panic
+        ignored_by_lab: |plan, _| {
+            !plan.starts_programs() && plan.keys.findings.panic != FindingRules::default().panic
         },
     }
     /// the least time that a real cluster gets to recover and to converge
     "findings.patience": Span = r#""2m""#, default "1m" {
-        limit: Limit::Span(|spec| spec.keys.findings.patience),
+        limit: Limit::Span(|plan| plan.keys.findings.patience),
         overlay: replace!(findings.patience),
-        ignored_by_lab: |spec, _| {
-            spec.lab_kind().is_simulated() && spec.keys.findings.patience.is_some()
+        ignored_by_lab: |plan, _| {
+            plan.lab_kind().is_simulated() && plan.keys.findings.patience.is_some()
         },
     }
     /// exits that do not count as a crash, each with any of `code`, `signal` and `log`
     "findings.expected_exits": List(&EXIT) = "[{ code = 3 }]" {
         overlay: replace!(findings.expected_exits),
-        ignored_by_lab: |spec, _| {
-            !spec.starts_programs() && !spec.keys.findings.expected_exits.is_empty()
+        ignored_by_lab: |plan, _| {
+            !plan.starts_programs() && !plan.keys.findings.expected_exits.is_empty()
         },
     }
     /// [findings that faults excuse](../how-it-works/findings.md#what-a-fault-excuses), each with
@@ -69,8 +69,8 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
     /// they hit
     "findings.needs_restart": List(&FAULT) = r#"["disk-failure"]"# {
         overlay: replace!(findings.needs_restart),
-        ignored_by_lab: |spec, _| {
-            !spec.starts_programs() && !spec.keys.findings.needs_restart.is_empty()
+        ignored_by_lab: |plan, _| {
+            !plan.starts_programs() && !plan.keys.findings.needs_restart.is_empty()
         },
     }
     /// how the run takes nodes away, to see that [each of the others counts towards a
@@ -78,8 +78,8 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
     "findings.take_away": Word(names::<TakeAway>) = r#""pause""#,
         default "`off`; a hunt sets it in some runs" {
         overlay: replace!(findings.take_away),
-        ignored_by_lab: |spec, _| {
-            spec.lab_kind().is_simulated() && spec.keys.findings.take_away.is_some()
+        ignored_by_lab: |plan, _| {
+            plan.lab_kind().is_simulated() && plan.keys.findings.take_away.is_some()
         },
         ignored_by_workload: unused::take_away,
     }
@@ -99,7 +99,7 @@ pub(super) const FINDINGS: &[KeyRow] = keys! {
     /// patterns for forbidden log lines
     "findings.log": List(&Text) = r#"["corrupt"]"# {
         overlay: replace!(findings.log),
-        ignored_by_lab: |spec, _| !spec.starts_programs() && !spec.keys.findings.log.is_empty(),
+        ignored_by_lab: |plan, _| !plan.starts_programs() && !plan.keys.findings.log.is_empty(),
     }
     /// the status fields on which nodes must agree
     "findings.agree": List(&Text) = r#"["/members"]"# {
@@ -274,13 +274,13 @@ pub(super) const SIM: &[KeyRow] = keys! {
     /// up](../how-it-works/simulation.md#progress-under-a-lasting-fault)
     "sim.patience": Span = r#""20s""#,
         default "not demanded; in a hunt 50 failovers, or `recovery`" {
-        limit: Limit::PositiveSpan(|spec| spec.keys.sim.patience),
+        limit: Limit::PositiveSpan(|plan| plan.keys.sim.patience),
         overlay: replace!(sim.patience),
     }
     /// the longest time for which an idle node lets its inputs wait, so that it gets several at
     /// once
     "sim.busy": Span = r#""2ms""#, default "0s; a hunt draws it" {
-        limit: Limit::Span(|spec| spec.keys.sim.busy),
+        limit: Limit::Span(|plan| plan.keys.sim.busy),
         overlay: replace!(sim.busy),
         drawn: Some(drawn::BUSY),
     }
@@ -298,7 +298,7 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
     /// keys in use at a time
     "workload.keys": Integer = "5", default "5" {
         limit: Limit::Count {
-            value: |spec| Some(spec.workload.keys),
+            value: |plan| Some(plan.workload.keys),
             range: 1..=10_000,
             advice: "there must be 1 to 10000 keys",
         },
@@ -306,7 +306,7 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
     /// after about this many operations, a fresh key takes a key's place
     "workload.operations_per_key": Integer = "300", default "300" {
         limit: Limit::Count {
-            value: |spec| Some(spec.workload.operations_per_key),
+            value: |plan| Some(plan.workload.operations_per_key),
             range: 1..=u32::MAX,
             advice: "a key must live for at least one operation",
         },
@@ -315,23 +315,23 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
     /// many keys, so raise it if new keys are costly
     "workload.unknowns_per_key": Integer = "12", default "12" {
         limit: Limit::Count {
-            value: |spec| Some(spec.workload.unknowns_per_key),
+            value: |plan| Some(plan.workload.unknowns_per_key),
             range: 1..=u32::MAX,
             advice: "a key must live for at least one operation",
         },
     }
     /// the percentage of calls to another node than the client's own
     "workload.roam": Integer = "25", default "25" {
-        limit: Limit::percent(|spec| Some(spec.workload.roam)),
+        limit: Limit::percent(|plan| Some(plan.workload.roam)),
     }
     /// the percentage of calls to the key of the previous call
     "workload.contention": Integer = "10", default "10" {
-        limit: Limit::percent(|spec| Some(spec.workload.contention)),
+        limit: Limit::percent(|plan| Some(plan.workload.contention)),
     }
     /// the most calls that start at one moment
     "workload.burst": Integer = "4", default "4" {
         limit: Limit::Count {
-            value: |spec| Some(spec.workload.burst),
+            value: |plan| Some(plan.workload.burst),
             range: 1..=CLIENTS_MAX,
             advice: "a burst has 1 to 1000 operations",
         },
@@ -339,7 +339,7 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
     /// reads of each recently updated key after a fault or a new leader
     "workload.read_back": Integer = "2", default "2" {
         limit: Limit::Count {
-            value: |spec| Some(spec.workload.read_back),
+            value: |plan| Some(plan.workload.read_back),
             range: 0..=100,
             advice: "a key can be read back at most 100 times",
         },
@@ -347,17 +347,17 @@ pub(super) const WORKLOAD: &[KeyRow] = keys! {
     /// from how many nodes each key is read at the end
     "workload.final_reads": Integer = "3", default "3" {
         limit: Limit::Count {
-            value: |spec| Some(spec.workload.final_reads),
+            value: |plan| Some(plan.workload.final_reads),
             range: 1..=NODES_MAX,
             advice: "each key must be read from 1 to 99 nodes",
         },
     }
     /// the percentage of reads of a log that ask for one offset
     "workload.offsets": Integer = "10", default "0" {
-        limit: Limit::percent(|spec| Some(spec.workload.offsets)),
-        ignored_by_workload: |spec| {
-            let is_set = spec.workload.offsets > 0;
-            (is_set && spec.workload.name != WorkloadKind::Log).then(|| unused::workload(spec))
+        limit: Limit::percent(|plan| Some(plan.workload.offsets)),
+        ignored_by_workload: |plan| {
+            let is_set = plan.workload.offsets > 0;
+            (is_set && plan.workload.name != WorkloadKind::Log).then(|| unused::workload(plan))
         },
     }
     /// weights for the [workload's](workloads.md) operations: `read`, `write`, `cas`,

@@ -34,7 +34,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// how many nodes
     "nodes": Integer = "3", default "5" {
         limit: Limit::Count {
-            value: |spec| Some(spec.nodes),
+            value: |plan| Some(plan.nodes),
             range: 1..=NODES_MAX,
             advice: "a cluster has 1 to 99 nodes",
         },
@@ -42,7 +42,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// client processes at a time
     "clients": Integer = "10", default "10" {
         limit: Limit::Count {
-            value: |spec| Some(spec.clients),
+            value: |plan| Some(plan.clients),
             range: 1..=CLIENTS_MAX,
             advice: "a run has 1 to 1000 clients",
         },
@@ -54,7 +54,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// operations a second, over all clients
     "rate": Integer = "200", default "200" {
         limit: Limit::Count {
-            value: |spec| Some(spec.rate),
+            value: |plan| Some(plan.rate),
             range: 1..=1_000_000,
             advice: "a run makes 1 to 1000000 operations a second",
         },
@@ -63,7 +63,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// fault, heal and election, and after the last heal
     "calm_rate": Integer = "15", default "the value of `rate`" {
         limit: Limit::Count {
-            value: |spec| spec.keys.calm_rate,
+            value: |plan| plan.keys.calm_rate,
             range: 1..=1_000_000,
             advice: "a run makes 1 to 1000000 operations a second",
         },
@@ -71,15 +71,15 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// a weaker [promise](promises.md#promises)
     "promise": Text = r#""sequential""#, default "linearizable" {
-        limit: Limit::Span(|spec| spec.quiet_time()),
+        limit: Limit::Span(|plan| plan.quiet_time()),
     }
     /// how long clients work before the first fault
     "warm_up": Span = r#""2s""#, default "2s" {
-        limit: Limit::Span(|spec| Some(spec.warm_up)),
+        limit: Limit::Span(|plan| Some(plan.warm_up)),
     }
     /// the time under faults
     "time": Span = r#""30s""#, default "30s" {
-        limit: Limit::PositiveSpan(|spec| Some(spec.time)),
+        limit: Limit::PositiveSpan(|plan| Some(plan.time)),
     }
     /// the time under faults after which the clients [only
     /// read](../how-it-works/timing.md#the-end-of-a-run); the workload must have the operation
@@ -89,19 +89,19 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// after this, the outcome of a call is unknown
     "call_timeout": Span = r#""1s""#, default "1s" {
-        limit: Limit::PositiveSpan(|spec| Some(spec.call_timeout)),
+        limit: Limit::PositiveSpan(|plan| Some(plan.call_timeout)),
     }
     /// how long it may take to verify a fault or its heal, including a restart
     "verify_timeout": Span = r#""5s""#, default "5s" {
-        limit: Limit::PositiveSpan(|spec| Some(spec.verify_timeout)),
+        limit: Limit::PositiveSpan(|plan| Some(plan.verify_timeout)),
     }
     /// how long a fault waits for a leader or for another fault's heal
     "start_wait": Span = r#""1s""#, default "1s" {
-        limit: Limit::Span(|spec| Some(spec.start_wait)),
+        limit: Limit::Span(|plan| Some(plan.start_wait)),
     }
     /// how long the last heals may take, and how long it may then take until every node serves
     "recovery": Span = r#""15s""#, default "15s" {
-        limit: Limit::PositiveSpan(|spec| Some(spec.recovery)),
+        limit: Limit::PositiveSpan(|plan| Some(plan.recovery)),
     }
     /// the time after the last heal within which every node has to serve, or the run has a
     /// [stall](../how-it-works/findings.md#stall). It raises `recovery` to its own value, and
@@ -111,7 +111,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// the longest time for which a connected majority may complete no update, even during a fault
     "require_progress": Span = r#""5s""# {
-        limit: Limit::PositiveSpan(|spec| spec.keys.require_progress),
+        limit: Limit::PositiveSpan(|plan| plan.keys.require_progress),
         overlay: replace!(require_progress),
     }
     /// whether a run whose faults take the leader away passes only with
@@ -127,21 +127,21 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// the share of all calls that has to complete, from 0 to 1
     "require_availability": Number = "0.9" {
-        limit: Limit::Share(|spec| spec.keys.require_availability),
+        limit: Limit::Share(|plan| plan.keys.require_availability),
         overlay: replace!(require_availability),
     }
     /// the most accesses to keys in any transaction of `txn` or `rw-register`. Without it, drawn
     /// transactions have up to 4, and those that read keys back up to 8
     "max_txn_length": Integer = "4" {
         limit: Limit::Count {
-            value: |spec| spec.keys.max_txn_length,
+            value: |plan| plan.keys.max_txn_length,
             range: 1..=1_000,
             advice: "a transaction has 1 to 1000 steps",
         },
         overlay: replace!(max_txn_length),
-        ignored_by_workload: |spec| {
-            let is_set = spec.keys.max_txn_length.is_some();
-            (is_set && !spec.workload.name.is_transactional()).then(|| unused::workload(spec))
+        ignored_by_workload: |plan| {
+            let is_set = plan.keys.max_txn_length.is_some();
+            (is_set && !plan.workload.name.is_transactional()).then(|| unused::workload(plan))
         },
     }
     /// how many clients of the workloads `watch` and `stream` only [watch or
@@ -149,9 +149,9 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// least one client is left for the other calls
     "subscribers": Integer = "6", default "0; a hunt may draw it" {
         overlay: replace!(subscribers),
-        ignored_by_workload: |spec| {
-            let is_set = spec.keys.subscribers > Some(0);
-            (is_set && !spec.workload.name.row().has_subscribers).then(|| unused::workload(spec))
+        ignored_by_workload: |plan| {
+            let is_set = plan.keys.subscribers > Some(0);
+            (is_set && !plan.workload.name.row().has_subscribers).then(|| unused::workload(plan))
         },
     }
     /// whether the system takes a watch from a revision that does not exist yet. Half of the
@@ -180,12 +180,12 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// text. With 0, a hunt pads no value either
     "value_size": Integer = "1000" {
         limit: Limit::Count {
-            value: |spec| spec.keys.value_size.filter(|bytes| *bytes > 0),
+            value: |plan| plan.keys.value_size.filter(|bytes| *bytes > 0),
             range: 32..=VALUE_SIZE_MAX,
             advice: "a padded value has 32 to 60000 bytes",
         },
         overlay: replace!(value_size),
-        ignored_by_lab: |spec, _| spec.keys.value_size > Some(0) && !spec.calls_servers(),
+        ignored_by_lab: |plan, _| plan.keys.value_size > Some(0) && !plan.calls_servers(),
         ignored_by_workload: unused::value_size,
         drawn: Some(drawn::VALUE_SIZE),
     }
@@ -194,8 +194,8 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// waits 1s for them, and then kills them
     "kill_children": Boolean = "false", default "true; a hunt may draw it" {
         overlay: replace!(kill_children),
-        ignored_by_lab: |spec, _| {
-            spec.keys.kill_children == Some(false) && !spec.can_spare_children()
+        ignored_by_lab: |plan, _| {
+            plan.keys.kill_children == Some(false) && !plan.can_spare_children()
         },
         drawn: Some(drawn::KILL_CHILDREN),
     }
@@ -208,7 +208,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     }
     /// how long the final reads may take
     "final_reads": Span = r#""10s""#, default "10s" {
-        limit: Limit::PositiveSpan(|spec| Some(spec.final_reads)),
+        limit: Limit::PositiveSpan(|plan| Some(plan.final_reads)),
     }
     /// [variables](substitution.md#variables) and their defaults
     "variables": Map(&SETTING) = r#"{ ENGINE = "btree" }"# {
@@ -241,7 +241,7 @@ pub(super) const TOP_LEVEL: &[KeyRow] = keys! {
     /// and `b-c`
     "site_delays": MapOf(names::<SiteDelays>, &Span) =
         r#"{ a-b = "10ms", a-c = "40ms", b-c = "30ms" }"# {
-        limit: Limit::Span(|spec| spec.site_delays.map(|delays| delays.max())),
+        limit: Limit::Span(|plan| plan.site_delays.map(|delays| delays.max())),
     }
     /// a fixed list of faults in place of `nemesis`, each with `at`, `kind`, `fault`, and
     /// optionally `duration` and `id`
@@ -287,8 +287,8 @@ pub(super) const TABLES: &[KeyRow] = keys! {
     "hunt": Table = r#"{ failover = "1s" }"# {}
     /// how the simulator treats its nodes
     "sim": Table = "{ audit = false }" {
-        ignored_by_lab: |spec, _| {
-            !spec.lab_kind().is_simulated() && spec.keys.sim != SimKeys::default()
+        ignored_by_lab: |plan, _| {
+            !plan.lab_kind().is_simulated() && plan.keys.sim != SimKeys::default()
         },
     }
     /// how to start and call [your own system](../guides/your-system.md)
@@ -301,8 +301,8 @@ pub(super) const TABLES: &[KeyRow] = keys! {
     "external": Table = r#"{ nodes = { n1 = "http://10.0.0.1:8080" } }"# {}
     /// the [virtual lab](../guides/virtual.md)
     "virtual": Table = "{ interleaving = 1 }" {
-        ignored_by_lab: |spec, written| {
-            !spec.lab_kind().row().has_interleavings && *written != spec.virtual_lab
+        ignored_by_lab: |plan, written| {
+            !plan.lab_kind().row().has_interleavings && *written != plan.virtual_lab
         },
     }
 };

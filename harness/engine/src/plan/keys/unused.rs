@@ -8,9 +8,9 @@ use crate::plan::Plan;
 use crate::plan::Scenario;
 
 impl Plan {
-    /// A sentence about each key of this plan's `draft` that has no effect in its lab.
-    pub fn keys_of_other_labs(&self, draft: &Scenario) -> Vec<String> {
-        let written = draft.virtual_lab.clone().unwrap_or_default();
+    /// A sentence about each key of this plan's `scenario` that has no effect in its lab.
+    pub fn keys_of_other_labs(&self, scenario: &Scenario) -> Vec<String> {
+        let written = scenario.virtual_lab.clone().unwrap_or_default();
         let place = format!("in the {} lab", self.lab_kind());
         let ignored = rows().filter(|row| (row.ignored_by_lab)(self, &written));
         ignored.map(|row| sentence(row, &place)).collect()
@@ -23,21 +23,21 @@ impl Plan {
     }
 }
 
-pub(super) fn workload(spec: &Plan) -> String {
-    format!("with the workload {}", spec.workload.name.name())
+pub(super) fn workload(plan: &Plan) -> String {
+    format!("with the workload {}", plan.workload.name.name())
 }
 
-pub(super) fn value_size(spec: &Plan) -> Option<String> {
+pub(super) fn value_size(plan: &Plan) -> Option<String> {
     let place = "without `write` or `cas` of a map or register, or with [system.check]";
-    (spec.keys.value_size > Some(0) && !spec.writes_plain_values()).then(|| place.to_owned())
+    (plan.keys.value_size > Some(0) && !plan.writes_plain_values()).then(|| place.to_owned())
 }
 
-pub(super) fn take_away(spec: &Plan) -> Option<String> {
-    let way = spec.keys.findings.take_away?;
-    let is_ignored = way.kind().is_some() && !spec.can_take_away();
+pub(super) fn take_away(plan: &Plan) -> Option<String> {
+    let way = plan.keys.findings.take_away?;
+    let is_ignored = way.kind().is_some() && !plan.can_take_away();
     let place = "with fewer than 3 or more than 7 nodes, listed calls, a workload program, \
                  `updates_until` or `findings.stall = false`";
-    (is_ignored && !spec.lab_kind().is_simulated()).then(|| place.to_owned())
+    (is_ignored && !plan.lab_kind().is_simulated()).then(|| place.to_owned())
 }
 
 fn sentence(row: &KeyRow, place: &str) -> String {

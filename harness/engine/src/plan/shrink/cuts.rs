@@ -15,16 +15,24 @@ const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// What a cut takes from a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[doc(hidden)]
 pub enum CutKind {
+    /// Some of the faults.
     Injections,
+    /// Time before, between or after the faults.
     Time,
+    /// All keys but one.
     Keys,
+    /// Some of the nodes.
     Nodes,
+    /// All clients but one.
     OneProcess,
+    /// Half of the clients.
     Processes,
+    /// The triggers, whose strikes it lists instead.
     Triggers,
+    /// Some of the breakpoints.
     Breakpoints,
+    /// All holds of threads but one.
     Holds,
 }
 
@@ -99,27 +107,27 @@ pub fn likely_cuts(plan: &Plan) -> Vec<(CutKind, Plan)> {
 }
 
 /// Lists the plans that keep only the last faults: none, then one, two, four, and so on.
-fn with_only_last_faults(spec: &Plan) -> Vec<Plan> {
-    let count = spec.injections.len();
-    let mut plans = vec![with_only(spec, &|_| false)];
+fn with_only_last_faults(plan: &Plan) -> Vec<Plan> {
+    let count = plan.injections.len();
+    let mut plans = vec![with_only(plan, &|_| false)];
     for size in powers_of_two_below(count) {
-        plans.push(with_only(spec, &|index| index + size >= count));
+        plans.push(with_only(plan, &|index| index + size >= count));
     }
     plans
 }
 
 /// The plan with all of its faults, and without needless time around them.
-fn with_idle_time_trimmed(spec: &Plan) -> Plan {
-    with_only(spec, &|_| true)
+fn with_idle_time_trimmed(plan: &Plan) -> Plan {
+    with_only(plan, &|_| true)
 }
 
 /// Lists the plans that lack a half of the faults, then a quarter, and so on. Early ones go first.
-fn without_each_chunk_of_faults(spec: &Plan) -> Vec<Plan> {
-    let count = spec.injections.len();
+fn without_each_chunk_of_faults(plan: &Plan) -> Vec<Plan> {
+    let count = plan.injections.len();
     let mut plans = Vec::new();
     for size in powers_of_two_below(count).into_iter().rev() {
         for chunk in 0..count.div_ceil(size) {
-            plans.push(with_only(spec, &|index| index / size != chunk));
+            plans.push(with_only(plan, &|index| index / size != chunk));
         }
     }
     plans
@@ -173,7 +181,6 @@ fn keep_valid_and_distinct(
 
 /// The plan with only the injections that have these numbers. `None` if it has none of them, or
 /// no others.
-#[doc(hidden)]
 pub fn with_only_injections(plan: &Plan, numbers: &[u64]) -> Option<Plan> {
     let mut all = Vec::from_iter(&plan.injections);
     all.sort_by_key(|injection| injection.at);
@@ -183,8 +190,7 @@ pub fn with_only_injections(plan: &Plan, numbers: &[u64]) -> Option<Plan> {
 }
 
 /// The plan with the injections at some places only, and without the time that the others took.
-fn with_only(spec: &Plan, is_kept: &dyn Fn(usize) -> bool) -> Plan {
-    let plan: &Plan = spec;
+fn with_only(plan: &Plan, is_kept: &dyn Fn(usize) -> bool) -> Plan {
     let mut all = plan.injections.clone();
     all.sort_by_key(|injection| injection.at);
     let longest = pauses(&all, plan.time).into_iter().skip(1).max();
@@ -198,7 +204,7 @@ fn with_only(spec: &Plan, is_kept: &dyn Fn(usize) -> bool) -> Plan {
         ..plan.clone()
     };
     // Listed calls and `updates_until` have fixed times, so the injections must not move.
-    if plan.script.is_some() || spec.keys.updates_until.is_some() {
+    if plan.script.is_some() || plan.keys.updates_until.is_some() {
         return cut;
     }
     let mut saved = Duration::ZERO;

@@ -5,7 +5,7 @@
 /// items, which are tried until none can go: about n log n questions where few items matter, n² at
 /// worst. (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002; like
 /// there, minimal means that no *single* item can go, not that there is no smaller list.)
-pub fn ddmin<T: Clone>(items: Vec<T>, mut holds: impl FnMut(&[T]) -> bool) -> Vec<T> {
+pub(super) fn ddmin<T: Clone>(items: Vec<T>, mut holds: impl FnMut(&[T]) -> bool) -> Vec<T> {
     let mut items = items;
     let mut size = items.len();
     while !items.is_empty() {

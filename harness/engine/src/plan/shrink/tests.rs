@@ -36,7 +36,7 @@ fn plan() -> Plan {
         key: Some(format!("k{}", number % 7)),
         value: Some(number.to_string()),
     });
-    let draft = Scenario {
+    let scenario = Scenario {
         seed: Some(1),
         injections: Some((1..8).map(|n| injection(n, n * 1_000, "n3")).collect()),
         script: Some(Script {
@@ -45,7 +45,7 @@ fn plan() -> Plan {
         }),
         ..Scenario::default()
     };
-    Plan::resolve(draft, &target()).expect("the plan is possible")
+    Plan::resolve(scenario, &target()).expect("the plan is possible")
 }
 
 fn values(plan: &Plan) -> Vec<&str> {

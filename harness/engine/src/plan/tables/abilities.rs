@@ -20,18 +20,17 @@ impl Plan {
     }
 
     /// Whether `kill_children = false` has an effect. A container ends with its main process.
-    pub fn can_spare_children(&self) -> bool {
+    pub(crate) fn can_spare_children(&self) -> bool {
         self.lab_kind().row().nodes == NodeSource::Started
     }
 
     /// Whether the lab can hold a node's disk calls back, as triggers on `before` and the fault
     /// `fail-call` need.
-    pub fn can_hold_calls(&self) -> bool {
+    pub(crate) fn can_hold_calls(&self) -> bool {
         self.lab_kind().can(Capability::Disks) && !self.lab_kind().is_simulated()
     }
 
     /// Whether `findings.take_away` has an effect. The run has to be free to call updates.
-    #[doc(hidden)]
     pub fn can_take_away(&self) -> bool {
         !self.lab_kind().is_simulated()
             && NODES_WITH_MINORITIES.contains(&self.nodes)
@@ -48,7 +47,6 @@ impl Plan {
     }
 
     /// How many clients only watch or poll. They are the first ones.
-    #[doc(hidden)]
     pub fn subscribers(&self) -> u32 {
         if self.script.is_some() || !self.workload.name.row().has_subscribers {
             return 0;
@@ -59,9 +57,9 @@ impl Plan {
 
     /// The same plan without `findings.take_away`.
     pub(in crate::plan) fn without_take_away(&self) -> Plan {
-        let mut spec = self.clone();
-        spec.keys.findings.take_away = None;
-        spec
+        let mut plan = self.clone();
+        plan.keys.findings.take_away = None;
+        plan
     }
 
     /// Whether a trigger can wait for a sync. The lab sees syncs in the same way as it slows them.

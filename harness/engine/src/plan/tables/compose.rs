@@ -25,7 +25,6 @@ const PLACEHOLDERS: [&str; 10] = [
 /// A cluster that a compose file describes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Compose {
     /// The compose file, or several that Compose merges in this order.
     #[serde(deserialize_with = "files")]
@@ -48,7 +47,6 @@ impl Compose {
     }
 
     /// The nodes and then the services: all whose links a run can disturb.
-    #[doc(hidden)]
     pub fn linked(&self) -> Vec<String> {
         [&self.nodes[..], &self.services].concat()
     }

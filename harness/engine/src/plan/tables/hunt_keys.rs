@@ -39,21 +39,24 @@ pub(crate) struct HuntKeys {
 }
 
 /// Something that a hunt counts over all its runs.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HuntCount {
+    /// The judged runs.
     Runs,
+    /// The completed operations.
     Operations,
+    /// The faults that took effect.
     Faults,
+    /// The kinds of those faults.
     FaultKinds,
+    /// The elections.
     Elections,
 }
 
 /// A plan's settings for the simulated lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct SimKeys {
     /// Whether the simulator looks inside the nodes for broken invariants.
     pub audit: bool,
@@ -83,7 +86,6 @@ pub struct SimKeys {
 /// What a simulated link promises about its messages. Any link may lose some.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum LinkOrder {
     /// A message may be doubled and overtaken.
     Unordered,
@@ -145,7 +147,6 @@ impl Values {
     }
 
     /// Whether the value is one of them, or lies in one of their ranges.
-    #[doc(hidden)]
     pub fn contains(&self, value: &str) -> bool {
         let mut entries = self.texts().iter();
         entries.any(|entry| Values::entry_has(entry, value))

@@ -33,7 +33,6 @@ struct KnownTable {
 
 impl KnownFinding {
     /// Whether the entry is about a violation with this text and this signature.
-    #[doc(hidden)]
     pub fn names(&self, text: &str, signature: &str) -> bool {
         let pattern = self.table.finding.as_ref();
         let own_signature = self.table.signature.as_ref();
@@ -42,7 +41,6 @@ impl KnownFinding {
     }
 
     /// Whether a run with these settings has all that the entry requires.
-    #[doc(hidden)]
     pub fn fits(&self, settings: &BTreeMap<String, String>) -> bool {
         self.table.settings.iter().all(|(name, required)| {
             let value = settings.get(name);
@@ -51,19 +49,16 @@ impl KnownFinding {
     }
 
     /// The line that a node must have logged in the run.
-    #[doc(hidden)]
     pub fn log(&self) -> Option<&LinePattern> {
         self.table.log.as_ref()
     }
 
     /// The address of the bug's issue.
-    #[doc(hidden)]
     pub fn issue(&self) -> Option<&str> {
         self.table.issue.as_deref()
     }
 
     /// The settings that the entry requires.
-    #[doc(hidden)]
     pub fn setting_names(&self) -> impl Iterator<Item = &String> {
         self.table.settings.keys()
     }

@@ -54,7 +54,6 @@ impl Plan {
 
     /// Whether the plan names a text to look for in the nodes' output. A line that stays in a
     /// node's buffer then changes the run or its verdict.
-    #[doc(hidden)]
     pub fn searches_node_output(&self) -> bool {
         let keys = &self.keys;
         let exits = &keys.findings.expected_exits;
@@ -67,7 +66,6 @@ impl Plan {
     }
 
     /// Whether the lines of the workload program tell that it has completed operations.
-    #[doc(hidden)]
     pub fn searches_workload_output(&self) -> bool {
         self.workload_program()
             .is_some_and(|workload| workload.completed.is_some())

@@ -23,7 +23,6 @@ impl SharedKeys {
 
 impl Plan {
     /// The names of the services. A link or a pause names a service as it does a node.
-    #[doc(hidden)]
     pub fn service_names(&self) -> Vec<NodeName> {
         self.keys.service_names(self.system.as_ref())
     }

@@ -25,7 +25,6 @@ const NAME_MAX: usize = 80;
 /// The top-level keys and tables that a scenario and its plan have in the same form.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[non_exhaustive]
 pub struct SharedKeys {
     /// The name of the system under test in reports.
     #[serde(deserialize_with = "name")]
@@ -50,13 +49,11 @@ pub struct SharedKeys {
     /// Whether another node has to lead if a fault takes the leader away. A plan has it only if so.
     pub require_failover: Option<bool>,
     /// Whether such a fault lasts until then, unless the run has had a failover.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub awaits_failover: bool,
     /// At least this share of all calls has to complete, from 0 to 1.
     pub require_availability: Option<f64>,
     /// The operations in a second between faults. The plan's rate then holds only around them.
-    #[doc(hidden)]
     pub calm_rate: Option<u32>,
     /// The most accesses to keys that a drawn transaction makes.
     pub max_txn_length: Option<u32>,
@@ -79,12 +76,10 @@ pub struct SharedKeys {
     #[serde(skip_serializing_if = "is_default")]
     pub shrunk: bool,
     /// The kinds of faults that no draw may choose, because the machine cannot inject them.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub left_out: BTreeSet<FaultKind>,
     /// The operations that the client program announced before the run was planned. Empty if it did
     /// not answer, although the workload depends on that.
-    #[doc(hidden)]
     pub offered: Option<BTreeSet<String>>,
     /// The rules that define a finding.
     #[serde(skip_serializing_if = "is_default")]
@@ -95,7 +90,6 @@ pub struct SharedKeys {
     #[serde(skip_serializing_if = "is_default")]
     pub server: Server,
     /// The scenario that the plan was made from.
-    #[doc(hidden)]
     pub origin: Option<PlanOrigin>,
     /// The cluster of the compose lab.
     pub compose: Option<Compose>,
@@ -114,7 +108,6 @@ pub struct SharedKeys {
 }
 
 /// The table `[origin]`, by which a later command tells what has changed in a plan's scenario.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlanOrigin {
@@ -128,7 +121,6 @@ pub struct PlanOrigin {
 /// The table `[server]`: which executable a third-party target runs.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Server {
     /// The path that the scenario or `--program` gave.
     pub program: Option<String>,
@@ -139,7 +131,6 @@ pub struct Server {
 /// The table `[server.ran]`: the path and version of the server that a run started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct ServerProgram {
     /// Where the program was.
     pub path: String,

@@ -13,7 +13,6 @@ use crate::scenario::Description;
 /// The table `[tempo]`. Without it, every fault lasts as long as it was planned.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct Tempo {
     /// Whether cuts, kills and pauses are made long enough for the system's failover.
     pub measured: bool,
@@ -25,7 +24,6 @@ pub struct Tempo {
 /// The condition that a fault awaits after its planned duration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum Until {
     /// Another node leads, if the fault took the leader away from a majority.
     NewLeader,

@@ -83,14 +83,12 @@ impl Plan {
     }
 
     /// The variables that are secrets wherever their values come from.
-    #[doc(hidden)]
     pub fn declared_secrets(&self) -> BTreeSet<String> {
         self.keys
             .declared_secrets(self.system.as_ref(), self.external.as_ref())
     }
 
     /// The variables whose values came from the environment, and for which no default may stand in.
-    #[doc(hidden)]
     pub fn names_from_environment(&self) -> BTreeSet<String> {
         let names = self.keys.from_environment.iter();
         names.map(|name| name.0.clone()).collect()
@@ -98,7 +96,6 @@ impl Plan {
 
     /// Makes a variable of a value that the run's programs get from the environment, so that no
     /// replay goes without it. A value that the plan has for the name stays.
-    #[doc(hidden)]
     pub fn inherit(&mut self, name: &str, value: &str) {
         let is_recorded = self.virtual_lab.environment.contains_key(name);
         let is_known = is_recorded || self.check_declared(name).is_ok();
@@ -230,7 +227,6 @@ impl Plan {
     }
 
     /// The texts of `[system]`, with all its commands and requests.
-    #[doc(hidden)]
     pub fn texts_of_system(&self) -> Vec<String> {
         let mut texts = Vec::from_iter(self.system.as_ref().map(Description::to_toml));
         texts.extend(self.texts_of_own_test());
@@ -238,7 +234,6 @@ impl Plan {
     }
 
     /// The commands and requests of the user's own faults, workload and check.
-    #[doc(hidden)]
     pub fn texts_of_own_test(&self) -> Vec<String> {
         let mut texts = Vec::new();
         for (_, fault) in self.declared_faults().iter() {

@@ -2,8 +2,8 @@
 
 /// A known way in which the virtual lab behaves unlike Linux. A run's result lists the
 /// differences that it has met.
-#[doc(hidden)]
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(missing_docs, reason = "`stored` describes each variant")]
 pub enum Difference {
     AnonymousChild,
     ControlMessages,

@@ -42,7 +42,6 @@ impl Vocabulary for InFault {
 /// A fault of one node that a scenario declares.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct DeclaredFault {
     /// The built-in fault that this declared fault implements, if any.
     #[serde(rename = "as")]
@@ -68,7 +67,6 @@ pub struct DeclaredFault {
 /// The built-in faults that a scenario can supply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
 pub enum BuiltIn {
     /// The fault's node is to take over from the leader.
     TransferLeader,
@@ -89,7 +87,6 @@ pub enum FaultStep {
 /// An HTTP request of a declared fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct FaultRequest {
     /// The HTTP method, GET by default.
     pub method: Option<String>,

@@ -15,7 +15,6 @@ pub use programs::{OwnWorkload, TestProgram};
 /// The tables `faults`, `workload` and `check` of `[system]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct OwnTest {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) faults: BTreeMap<String, DeclaredFault>,

@@ -31,7 +31,6 @@ pub struct TestProgram {
 /// A program that calls the nodes itself, or operations that a client program performs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-#[non_exhaustive]
 pub struct OwnWorkload {
     #[serde(deserialize_with = "command", skip_serializing_if = "Vec::is_empty")]
     command: Vec<String>,

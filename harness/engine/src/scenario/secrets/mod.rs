@@ -62,7 +62,6 @@ enum Match {
 }
 
 /// Redacts a stream that comes in pieces.
-#[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct Redaction {
     /// The last bytes that were passed on, and then those that may be the start of a value.
@@ -132,13 +131,11 @@ impl Secrets {
     }
 
     /// The secrets that make a text private by occurring in it. An ordinary word does not.
-    #[doc(hidden)]
     pub fn without_words(&self) -> &Secrets {
         self.without_words.as_deref().unwrap_or(self)
     }
 
     /// The same without the undeclared values for which `is_harmless` holds either.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_harmless(&self, is_harmless: impl Fn(&str) -> bool) -> Secrets {
         let mut patterns = self.without_words().patterns.clone();
@@ -174,7 +171,6 @@ impl Secrets {
 
     /// A redacted text with its values again, for a search whose result must not depend on them.
     /// It is not to be written anywhere.
-    #[doc(hidden)]
     pub fn restore<'a>(&self, redacted: &'a str) -> Cow<'a, str> {
         let mut text = Cow::Borrowed(redacted);
         if !self.is_empty() && redacted.contains("${") {

@@ -28,7 +28,6 @@ impl Secrets {
 
     /// Redacts an event of a workload program's history. Its fields are redacted one by one, since
     /// a value such as `read` or `1000000` also occurs in the syntax of the line.
-    #[doc(hidden)]
     pub fn redact_event(&self, event: &mut Event) {
         if self.is_empty() {
             return;
@@ -55,14 +54,12 @@ impl Secrets {
     }
 
     /// Redacts a value on which a verdict rests.
-    #[doc(hidden)]
     pub fn redact_judged(&self, value: &mut Value) {
         *value = self.with_texts(value, &|text| self.redact_value(text));
     }
 
     /// Redacts a value that only explains an operation, such as its error.
-    #[doc(hidden)]
-    pub fn redact_remark(&self, value: &mut Value) {
+    pub(crate) fn redact_remark(&self, value: &mut Value) {
         *value = self.with_texts(value, &|text| self.redact(text).into());
     }
 

@@ -26,7 +26,6 @@ const OPEN_UPDATES_MAX: u32 = 6;
 
 /// What a generator may use to make the next operation of a client.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Draw<'a> {
     /// The number of the object to call, such as a lock or a group of accounts. A few are in use at
     /// a time, and each is retired after some calls, which keeps the check short.
@@ -40,7 +39,6 @@ pub struct Draw<'a> {
 
 impl<'a> Draw<'a> {
     /// The draw for the sample call with this number, which belongs to no run.
-    #[doc(hidden)]
     pub fn sample(key: u64, number: u64, chance: &'a mut Chance) -> Self {
         Draw {
             key,
@@ -58,17 +56,19 @@ impl<'a> Draw<'a> {
 
 /// A client's last call, which has completed.
 #[derive(Clone, Debug)]
-#[doc(hidden)]
 pub struct LastCall {
+    /// What the client asked.
     pub call: Call,
+    /// What it was told.
     pub answer: Answer,
 }
 
 /// The generator of a Rust test, without its types. Each of its calls has a key.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct CallSource {
+    /// Draws a client's next call.
     pub draw: fn(&mut Draw<'_>, Option<&LastCall>) -> Call,
+    /// Whether a call changes nothing.
     pub is_query: fn(&Call) -> bool,
 }
 

@@ -196,7 +196,7 @@ fn event(operation: &Generated, kind: Kind) -> Event {
 }
 
 fn injections(shape: &Shape) -> Vec<InjectionRecord> {
-    let kinds: Vec<FaultKind> = FaultKind::ALL.into_iter().step_by(5).take(7).collect();
+    let kinds: Vec<FaultKind> = FaultKind::known().step_by(5).take(7).collect();
     let mut injections = Vec::new();
     let mut at = 2 * SECOND;
     while at + 4 * SECOND < shape.seconds * SECOND {

@@ -10,7 +10,6 @@ use super::protocol::{self, Asked, Line, Outcome};
 const OF_THE_NODES: [&str; 2] = ["status", "digest"];
 
 /// The line with which a run of this plan would greet its client program.
-#[doc(hidden)]
 pub fn init_line(plan: &Plan) -> String {
     format!(
         "{}\n",
@@ -19,7 +18,6 @@ pub fn init_line(plan: &Plan) -> String {
 }
 
 /// The operations in a program's answer to [`init_line`]. `None` if the line is no such answer.
-#[doc(hidden)]
 pub fn announced_in(line: &str, plan: &Plan) -> Option<BTreeSet<String>> {
     let answer: Line = json::parse(line.trim_start_matches('\u{feff}')).ok()?;
     let Ok(Outcome::Offers(mut names)) = answer.outcome(&Asked::Init, plan.workload.name) else {

@@ -18,7 +18,6 @@ const DRIVER_MAY_CHOOSE: &str = "the client program's driver may choose its own 
 const TOO_FEW_CALLS: &str = "its control had too few calls";
 
 /// What the run of a control has recorded.
-#[doc(hidden)]
 pub struct ControlRecording<'a> {
     /// The plan of the run.
     pub plan: &'a Plan,

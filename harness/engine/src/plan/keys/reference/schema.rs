@@ -10,7 +10,6 @@ use crate::plan::keys::rows_in;
 use crate::plan::keys::shape::ValueShape;
 
 /// The text of the JSON schema with which editors complete, explain and check a scenario.
-#[doc(hidden)]
 pub fn scenario_schema() -> String {
     let mut definitions = Map::new();
     let mut schema = table_schema("", &mut definitions);

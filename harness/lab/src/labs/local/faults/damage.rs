@@ -14,7 +14,7 @@ use testimony_engine::finding::Occasion;
 use testimony_engine::{BoxFuture, Chance, Damage, NodeName};
 use tokio::task::spawn_blocking;
 
-use crate::lab::injection::{Injection, UNSUPPORTED};
+use crate::lab::injection::Injection;
 use crate::lab::verification::{Seen, prefix_error};
 use crate::labs::local::cluster::LocalCluster;
 use crate::labs::local::nodes::Handling;
@@ -142,7 +142,6 @@ fn damage(
             let name = file.path.strip_prefix(folder).unwrap_or(&file.path);
             (format!("{what} of {}", name.display()), Some(change))
         }
-        _ => return Err(io::Error::other(UNSUPPORTED)),
     };
     // Count the damage as synced, so that a later power loss does not undo it.
     local.equipment.mark_all_synced(node)?;
