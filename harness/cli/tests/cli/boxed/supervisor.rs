@@ -150,16 +150,13 @@ fn a_run_names_exactly_the_differences_from_linux_that_it_met() {
 }
 
 #[test]
-fn the_first_revision_connects_at_once_as_it_always_did() {
+fn a_connection_that_must_not_block_is_in_progress() {
     let program = "from socket import *\nserver = create_server(('127.0.0.1', 0))\n\
         it = socket(type=SOCK_STREAM | SOCK_NONBLOCK)\nprint(it.connect_ex(server.getsockname()))";
-    for (number, result) in [(1_u32, "0\n"), (2, "115\n")] {
-        let revision = number.try_into().expect("a revision");
-        let Some((_, said)) = boxed(program, |order| order.revision = revision) else {
-            return;
-        };
-        assert_eq!(said, result);
-    }
+    let Some((_, said)) = boxed(program, |_| ()) else {
+        return;
+    };
+    assert_eq!(said, "115\n");
 }
 
 #[test]
