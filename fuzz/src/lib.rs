@@ -7,8 +7,8 @@ use testimony_checker::{
     Budget, Judgement, Reason, Verdict, check_recorded, decide_compact, oracle, verify_recorded,
 };
 use testimony_history::{
-    CompactHistory, CompactOptions, Conventions, Entry, FailedCas, Format, Keyed, Model, Place,
-    ReadOptions, RecordedHistory, Recording, Value, read, read_compact, read_compact_by, write,
+    CompactHistory, Entry, FailedCas, Format, Keyed, Model, Place,
+    ReadOptions, RecordedHistory, Recording, Value, read, read_compact, write,
 };
 
 /// Reads bytes in one format with every option, pairs the events for every model, and writes them
@@ -24,6 +24,7 @@ pub fn reads(format: Option<Format>, bytes: &[u8]) {
             keyed,
             failed_cas,
             sort_by_time,
+..ReadOptions::default()
         };
         match read(bytes, &options) {
             Err(error) => has_a_place(error.place),
@@ -88,11 +89,11 @@ pub fn reads_into_columns(bytes: &[u8]) {
             Ok(recording) => recording.history(model).map_err(|error| error.to_string()),
         };
         for (threads, block) in [(1, 1), (1, 1 << 20), (3, 32)] {
-            let options = CompactOptions {
-                read: read_options,
+            let options = ReadOptions {
                 model: Some(model),
                 threads,
                 block,
+..read_options.clone()
             };
             let columns = read_compact(|| Ok(bytes), &options);
             match (&expected, columns) {
@@ -119,15 +120,15 @@ pub fn reads_by_a_reading(mut bytes: &[u8]) {
         entries.push(entry);
         bytes = &bytes[line.len()..];
     }
-    let conventions = Conventions::new().reading(&entries.into_iter().collect());
     let [whole, in_parts] = [(1, 1 << 20), (3, 32)].map(|(threads, block)| {
-        let options = CompactOptions {
+        let options = ReadOptions {
+reading: entries.iter().cloned().collect(),
             threads,
             block,
-            ..CompactOptions::default()
+            ..ReadOptions::default()
         };
-        let read = read_compact_by(|| Ok(bytes), &options, &conventions);
-        read.map(|intake| (intake.recording.history.expand(), intake.account))
+        let read = read_compact(|| Ok(bytes), &options);
+        read.map(|recording| (recording.history.expand(), recording.account))
             .map_err(|error| error.to_string())
     });
     assert_eq!(whole, in_parts);

@@ -3,9 +3,8 @@
 
 use testimony_checker::transactions::{Question, Standing, Survey, oracle};
 use testimony_checker::{Budget, Reason, Verdict};
-use testimony_history::intake::scan_transactions;
 use testimony_history::{
-    CompactOptions, Format, ReadOptions, Recording, Transaction, Transactions, read,
+    Format, ReadOptions, Recording, Transaction, Transactions, read, scan_transactions,
 };
 
 /// The most transactions that brute force is asked about.
@@ -26,11 +25,12 @@ pub fn reads_and_judges(bytes: &[u8]) {
             Err(error) => assert!(error.place.line > 0 && error.place.column > 0, "{error}"),
         }
     }
-    let options = CompactOptions {
+    let options = ReadOptions {
         block: 64,
-        ..CompactOptions::default()
+        ..ReadOptions::default()
     };
-    if let Some((scanned, _)) = scan_transactions(&mut &*bytes, &options) {
+    if let Some(columns) = scan_transactions(&mut &*bytes, &options) {
+let scanned = columns.transactions.expect("the scanner gives transactions");
         let recording = read(bytes, &ReadOptions::default()).expect("the scanner read it");
         let expected = Transactions::of_recording(&recording).expect("the scanner paired it");
         assert_eq!(all(&scanned), all(&expected));

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 use std::hint::black_box;
 use std::time::Instant;
 
-use testimony_history::{CompactOptions, Format, Model, ReadOptions, read, read_compact, write};
+use testimony_history::{Format, Model, ReadOptions, read, read_compact, write};
 
 const EVENTS: u32 = 200_000;
 const SAMPLES: usize = 20;
@@ -88,9 +88,9 @@ fn main() {
         events(text).history(Model::Kv)
     });
     for threads in [1, 2] {
-        let options = CompactOptions {
+        let options = ReadOptions {
             threads,
-            ..CompactOptions::default()
+            ..ReadOptions::default()
         };
         let name = format!("read json lines into columns, {threads} threads");
         measure(&name, || read_compact(|| Ok(text), &options));

@@ -7,13 +7,13 @@
 
 mod batch;
 mod blocks;
-mod foreign;
+pub(crate) mod foreign;
 mod pairing;
 mod repeats;
 mod row;
 mod rules;
 mod scanner;
-mod transactions;
+pub(crate) mod transactions;
 
 use std::io::{self, Read};
 
@@ -24,45 +24,16 @@ use testimony_core::{
 };
 
 use crate::account::Account;
-use crate::decode::encoding::{BYTE_ORDER_MARK, DETECTION_BYTES, TextEncoding};
 use crate::decode::relay;
-use crate::interpret::Conventions;
+use crate::parse::decoded;
+use crate::parse::detection::{self, DETECTION_BYTES};
 use crate::parse::jsonl::{below_zero, error_on_line, header, is_blank};
-use crate::parse::{self, detection};
 use crate::reading::options::{Format, ReadOptions};
 use blocks::Blocks;
-use foreign::{pair as pair_events, read as parse_any_format};
-pub use foreign::{read_account, read_events};
 use pairing::{Closed, ColumnPairing};
 use row::Batch;
 use scanner::Scanner;
-pub use testimony_core::micros_of;
-pub use transactions::scan_transactions;
-
-/// How to read a large history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct CompactOptions {
-    /// How to read the file.
-    pub read: ReadOptions,
-    /// The model to judge against. `None` takes it from the header, or else from the functions
-    /// called.
-    pub model: Option<Model>,
-    /// How many threads read, the calling one included; at least 1.
-    pub threads: usize,
-    /// How many bytes are read at a time; at least 1.
-    pub block: usize,
-}
-
-impl Default for CompactOptions {
-    fn default() -> Self {
-        CompactOptions {
-            read: ReadOptions::default(),
-            model: None,
-            threads: 1,
-            block: 1 << 20,
-        }
-    }
-}
+use transactions::stream::scan_transactions;
 
 /// A history file, read into columns.
 #[derive(Clone, Debug)]
@@ -81,32 +52,30 @@ pub struct CompactRecording {
     pub completed: u64,
     /// Warnings about input that the reader skipped or found odd.
     pub warnings: Vec<Warning>,
-}
-
-/// A history file that has been read, with facts about how it was interpreted.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Intake {
-    /// The recording that was read.
-    pub recording: CompactRecording,
     /// Whether the format can state an initial value, so that objects start empty if none is given.
     pub tells_initial: bool,
     /// Whether the file's events are ordered by timestamps, whose clocks may have been apart.
     pub is_by_clocks: bool,
     /// How the file was interpreted; `None` for an unambiguous format without user instructions.
     pub account: Option<Account>,
-    /// The file's transactions, if [`Conventions::transactions_in_columns`] allowed and the file is
+    /// The file's transactions, if [`ReadOptions::takes_transactions`] allowed and the file is
     /// a usual one. The recording then has no operations.
     pub transactions: Option<Transactions>,
     /// Whether each event is known to have a line to itself, and to need no other line.
     pub is_by_lines: bool,
 }
 
-impl Intake {
-    /// A recording whose format states each part.
-    pub fn stated(recording: CompactRecording) -> Self {
-        Intake {
-            recording,
+impl CompactRecording {
+    /// A recording of these operations alone, in a format that states each part.
+    pub fn stated(header: Header, history: CompactHistory, model_from: ModelFrom) -> Self {
+        CompactRecording {
+            header,
+            history,
+            model_from,
+            nemesis: Vec::new(),
+            events: 0,
+            completed: 0,
+            warnings: Vec::new(),
             tells_initial: true,
             is_by_clocks: false,
             account: None,
@@ -156,8 +125,8 @@ pub enum CompactError {
 ///
 /// `open` gives the file from its beginning. It is called once, and again only if the functions
 /// called late in a file without a model suggest another one than those called early, or its
-/// header names [`Model::Own`], or a long file of a foreign format has an error or a code page.
-/// [`Conventions::transactions_in_columns`] adds one call, and so do JSON lines with times below
+/// header names [`Model::Own`], or a long file of a foreign format has an error.
+/// [`ReadOptions::takes_transactions`] adds one call, and so do JSON lines with times below
 /// zero, which are read as a whole.
 ///
 /// JSON lines are read in blocks, without an allocation for each event. Other JSON, CSV and EDN are
@@ -168,55 +137,42 @@ pub enum CompactError {
 /// [`read`](crate::read()) and [`Recording::history`](crate::Recording::history).
 ///
 /// ```
-/// use testimony_history::{CompactOptions, read_compact};
+/// use testimony_history::{ReadOptions, read_compact};
 ///
 /// let file = br#"{"testimony":1,"model":"register"}
 /// {"process":0,"type":"invoke","f":"write","value":1}
 /// {"process":0,"type":"ok","f":"write"}
 /// "#;
-/// let recording = read_compact(|| Ok(&file[..]), &CompactOptions::default())?;
+/// let recording = read_compact(|| Ok(&file[..]), &ReadOptions::default())?;
 /// assert_eq!(recording.history.len(), 1);
 /// assert_eq!(recording.completed, 1);
 /// # Ok::<(), testimony_history::CompactError>(())
 /// ```
 pub fn read_compact<R: Read + Send>(
-    open: impl FnMut() -> io::Result<R>,
-    options: &CompactOptions,
-) -> Result<CompactRecording, CompactError> {
-    read_compact_by(open, options, &Conventions::new()).map(|intake| intake.recording)
-}
-
-/// Reads a history in any format under the user's conventions. O(n) in its length.
-///
-/// # Errors
-/// As [`read_compact`].
-pub fn read_compact_by<R: Read + Send>(
     mut open: impl FnMut() -> io::Result<R>,
-    options: &CompactOptions,
-    conventions: &Conventions,
-) -> Result<Intake, CompactError> {
-    let mut open = || Ok(Box::new(open()?) as Box<dyn Read + Send>);
-    let is_as_stated = !parse::rereads(&options.read, conventions) && conventions.clock_error == 0;
-    if conventions.takes_transactions
+    options: &ReadOptions,
+) -> Result<CompactRecording, CompactError> {
+    let is_as_stated = !options.rereads() && options.clock_error_nanos() == 0;
+    if options.takes_transactions
         && is_as_stated
-        && let Some(intake) = transactions::scan(&mut open()?, options)
+        && let Some(recording) = scan_transactions(&mut open()?, options)
     {
-        return Ok(intake);
+        return Ok(recording);
     }
-    match read_once(&mut open, options, conventions, None)? {
-        Attempt::Read(intake) => Ok(*intake),
-        Attempt::Suggests(model) => {
-            match read_once(&mut open, options, conventions, Some(model))? {
-                Attempt::Read(intake) => Ok(*intake),
-                // The file changed between the two attempts.
-                Attempt::Suggests(_) => Err(CompactError::NoModel),
-            }
-        }
+
+    let mut open = || decoded(open()?, options);
+    match read_once(&mut open, options, None)? {
+        Attempt::Read(recording) => Ok(*recording),
+        Attempt::Suggests(model) => match read_once(&mut open, options, Some(model))? {
+            Attempt::Read(recording) => Ok(*recording),
+            // The file changed between the two attempts.
+            Attempt::Suggests(_) => Err(CompactError::NoModel),
+        },
     }
 }
 
 enum Attempt {
-    Read(Box<Intake>),
+    Read(Box<CompactRecording>),
     /// The functions suggest another model than the one that was tried.
     Suggests(Model),
 }
@@ -224,24 +180,25 @@ enum Attempt {
 /// Makes one attempt to read a history file into columns. The attempt may instead find that the
 /// file needs another model, which the caller passes as `suggested` to the next attempt.
 ///
-/// `options` say how to read (format, threads), and `conventions` what the file's fields mean.
-/// Each call of `open` starts again at the beginning of the file.
+/// Each call of `open` gives the [`decoded`] file from its beginning.
 ///
 /// This function is not generic, so that it is compiled in this crate, for speed.
 fn read_once<'a>(
     open: &mut dyn FnMut() -> io::Result<Box<dyn Read + Send + 'a>>,
-    options: &CompactOptions,
-    conventions: &Conventions,
+    options: &ReadOptions,
     suggested: Option<Model>,
 ) -> Result<Attempt, CompactError> {
     let mut source = open()?;
     let mut first_bytes = beginning(&mut source)?;
 
     // Our own format has a fast path, which scans it block by block.
-    if is_plain_json_lines(&first_bytes, options, conventions)?
-        && allows_scanning(options, conventions, suggested)
-    {
-        let reader = open_json_lines(&first_bytes, source, options, conventions)?;
+    let format = detection::format_of(&first_bytes, options);
+    let format = format.ok_or_else(|| detection::unknown_format_error(&first_bytes))?;
+    if format == Format::JsonLines && allows_scanning(options, suggested) {
+        let mut reader = JsonLines::start(first_bytes.as_slice().chain(source), options)?;
+        if options.clock_error_nanos() > 0 {
+            reader.header.set_clock_error(options.clock_error_nanos());
+        }
         let attempt = reader.read(options, suggested);
         if !failed_on_negative_time(&attempt) {
             return attempt;
@@ -255,10 +212,8 @@ fn read_once<'a>(
 
     // The general parser reads any format, but must reach the end before it can pair calls with
     // their completions.
-    let conventions = conventions_for_columns(conventions, options);
-    let events = parse_any_format(first_bytes, source, open, &options.read, &conventions)?;
-    let history = pair_events(events, options, conventions.takes_transactions)?;
-    Ok(Attempt::Read(Box::new(history)))
+    let events = foreign::read(first_bytes, source, open, &without_extras(options))?;
+    Ok(Attempt::Read(Box::new(foreign::pair(events, options)?)))
 }
 
 /// Whether `attempt` ended in an error about a timestamp below zero.
@@ -266,58 +221,19 @@ fn failed_on_negative_time(attempt: &Result<Attempt, CompactError>) -> bool {
     matches!(attempt, Err(CompactError::Read(error)) if below_zero(&error.problem).is_some())
 }
 
-/// Whether a file that begins with `start` is JSON lines in plain text. Fails for plain text of no
-/// known format.
-fn is_plain_json_lines(
-    start: &[u8],
-    options: &CompactOptions,
-    conventions: &Conventions,
-) -> Result<bool, CompactError> {
-    if TextEncoding::of(start) != TextEncoding::PlainText {
-        return Ok(false);
-    }
-    let stated_format = options.read.format;
-    match stated_format.or_else(|| detection::detect(start, conventions)) {
-        Some(format) => Ok(format == Format::JsonLines),
-        None => Err(detection::unknown_format_error(start).into()),
-    }
-}
-
 /// Whether the settings allow the fast scanner, which takes events as they stand, and knows only
 /// the functions of the bundled models.
-fn allows_scanning(
-    options: &CompactOptions,
-    conventions: &Conventions,
-    suggested: Option<Model>,
-) -> bool {
+fn allows_scanning(options: &ReadOptions, suggested: Option<Model>) -> bool {
     let has_custom_model = options.model.or(suggested) == Some(Model::Own);
-    let changes_events = options.read.sort_by_time || parse::rereads(&options.read, conventions);
+    let changes_events = options.sort_by_time || options.rereads();
     !has_custom_model && !changes_events
 }
 
-/// Reads the header of the JSON lines in `start` and `rest`, and applies the user's clock error.
-fn open_json_lines<'a, R: Read + Send>(
-    start: &'a [u8],
-    rest: R,
-    options: &CompactOptions,
-    conventions: &Conventions,
-) -> Result<JsonLines<io::Chain<&'a [u8], R>>, CompactError> {
-    let text = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(start);
-    let mut lines = JsonLines::start(text.chain(rest), options)?;
-    if conventions.clock_error > 0 {
-        lines.header.set_clock_error(conventions.clock_error);
+fn without_extras(options: &ReadOptions) -> ReadOptions {
+    ReadOptions {
+        drops_extras: true,
+        ..options.clone()
     }
-    Ok(lines)
-}
-
-/// The user's conventions, completed by the `options` for reading into columns.
-fn conventions_for_columns(conventions: &Conventions, options: &CompactOptions) -> Conventions {
-    let mut conventions = conventions.clone();
-    conventions.model = conventions.model.or(options.model);
-    conventions.drops_extras = true;
-    conventions.threads = options.threads;
-    conventions.block = Some(options.block);
-    conventions
 }
 
 /// Reads enough of the start of a file to detect its format.
@@ -325,14 +241,14 @@ fn beginning(source: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut start = Vec::new();
     loop {
         let wanted = u64::try_from(DETECTION_BYTES).unwrap_or(u64::MAX);
-        let enough = detection::content(&start).len() >= DETECTION_BYTES;
+        let enough = start.trim_ascii_start().len() >= DETECTION_BYTES;
         if enough || (&mut *source).take(wanted).read_to_end(&mut start)? == 0 {
             return Ok(start);
         }
     }
 }
 
-fn explicit_model(header: &Header, options: &CompactOptions) -> Option<(Model, ModelFrom)> {
+fn explicit_model(header: &Header, options: &ReadOptions) -> Option<(Model, ModelFrom)> {
     let given = options.model.map(|model| (model, ModelFrom::Options));
     given.or(header.model.map(|model| (model, ModelFrom::Header)))
 }
@@ -349,7 +265,7 @@ struct JsonLines<R> {
 }
 
 impl<R: Read + Send> JsonLines<R> {
-    fn start(source: R, options: &CompactOptions) -> Result<Self, CompactError> {
+    fn start(source: R, options: &ReadOptions) -> Result<Self, CompactError> {
         let mut blocks = Blocks::new(source, options.block);
         let mut line = 0_u32;
         while let Some(mut block) = blocks.next()? {
@@ -386,7 +302,7 @@ impl<R: Read + Send> JsonLines<R> {
     /// tries again with that as `suggested`.
     fn read(
         self,
-        options: &CompactOptions,
+        options: &ReadOptions,
         suggested: Option<Model>,
     ) -> Result<Attempt, CompactError> {
         // The options or the header may state the model. The user's own model needs the general
@@ -459,13 +375,11 @@ fn finish_attempt(
     model_from: ModelFrom,
 ) -> Result<Attempt, CompactError> {
     let recording = CompactRecording {
-        header,
-        history: paired.history?,
-        model_from,
         nemesis: paired.nemesis,
         events: u64::from(paired.events),
         completed: paired.completed,
         warnings: paired.warnings,
+        ..CompactRecording::stated(header, paired.history?, model_from)
     };
-    Ok(Attempt::Read(Box::new(Intake::stated(recording))))
+    Ok(Attempt::Read(Box::new(recording)))
 }

@@ -2,6 +2,7 @@
 
 pub(crate) mod date;
 pub(crate) mod encoding;
+pub(crate) mod lines;
 pub(crate) mod relay;
 pub(crate) mod tokens;
 pub(crate) mod window;

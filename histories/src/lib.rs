@@ -36,6 +36,12 @@
 //! by an [`OnlinePairing`], in memory that does not grow with it.
 //!
 //! A test builds histories with [`History::builder`], and a run records one with a [`Recorder`].
+//!
+//! # What is promised
+//!
+//! Later releases keep the names that the manual and the examples use: [`Recorder`], [`History`]
+//! with its builder, [`read`] with the default [`ReadOptions`], and the types in their signatures.
+//! Everything else is public only for Testimony's other crates, and may change in any release.
 
 pub mod account;
 mod columns;
@@ -44,41 +50,27 @@ mod interpret;
 mod parse;
 mod reading;
 
-pub use parse::edn;
-pub use testimony_core::{
-    builder, compact, event, history, online, pairing, place, reach, recorder, recording, value,
-};
-
-pub use columns::{
-    CompactError, CompactOptions, CompactRecording, ModelFrom, read_compact, read_compact_by,
-};
-pub use interpret::Conventions;
+pub use columns::foreign::{read_account, read_events};
+pub use columns::transactions::stream::scan_transactions;
+pub use columns::{CompactError, CompactRecording, ModelFrom, read_compact};
+pub use decode::encoding::decode;
+pub use decode::lines::{line_ending, validated};
+pub use encoding_rs::Encoding;
+pub use parse::jepsen::with_polled_messages;
 pub use parse::jsonl::EventReader;
 pub use parse::records::table::writer::write_csv;
-pub use parse::{FailedCas, Format, Keyed, ReadOptions, read, read_by, write};
+pub use parse::robustness::read_etcd_report;
+pub use parse::sessions::cobra::join_cobra_logs;
+pub use parse::{decoded, draft, read, read_accounted, write};
 pub use reading::definition::{Clause, Entry, Reading};
 pub use reading::fields::{Part, Unit};
-pub use reading::outcomes::Meaning;
+pub use reading::options::{FailedCas, Format, Keyed, ReadOptions};
+pub use reading::outcomes::{MISMATCHES, Meaning};
 pub use testimony_core::{
-    Answer, Builder, Call, Columns, CompactHistory, Contents, Ending, Event, FirstValues, Function,
-    Header, History, HistoryError, HistoryProblem, InjectionState, Kind, Level, Micro, Model,
-    Naming, OnlinePairing, OpId, Operation, Order, Origin, Outcome, Paired, Place, PlacedEvent,
-    Position, Precedence, Predicate, Process, Promise, Property, Reach, ReadError, ReadProblem,
-    RecordedHistory, Recorder, Recording, Reply, Rule, Stamp, Transaction, Transactions, Transfer,
-    Value, Verb, Warning, spelled_alike,
+    Answer, Builder, Call, Columns, CompactHistory, Contents, Ending, Event, EventWriter,
+    FirstValues, Function, Header, History, HistoryError, HistoryProblem, InjectionState, Kind,
+    Level, Micro, Model, Naming, OnlinePairing, OpId, Operation, Order, Origin, Outcome, Paired,
+    Place, PlacedEvent, Position, Precedence, Predicate, Process, Promise, Property, Reach,
+    ReadError, ReadProblem, RecordedHistory, Recorder, Recording, Reply, Rule, Stamp, Transaction,
+    Transactions, Transfer, Value, Verb, Warning, compact, micros_of, spelled_alike,
 };
-
-/// The conventions of foreign recorders, and what a user can say about them.
-pub mod conventions {
-    pub use crate::interpret::*;
-}
-
-/// The file formats, and reading and writing in any of them.
-pub mod format {
-    pub use crate::parse::*;
-}
-
-/// Reading a large history: in blocks and on several threads, straight into columns.
-pub mod intake {
-    pub use crate::columns::*;
-}

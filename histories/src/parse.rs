@@ -1,48 +1,35 @@
 //! The file formats, and reading and writing in any of them.
 
 pub(crate) mod detection;
-pub mod edn;
+pub(crate) mod edn;
 pub(crate) mod jepsen;
 pub(crate) mod jsonl;
 pub(crate) mod porcupine;
 pub(crate) mod records;
-mod robustness;
-mod sessions;
+pub(crate) mod robustness;
+pub(crate) mod sessions;
 
 use std::borrow::Cow;
-use std::io;
+use std::io::{self, Cursor, Read};
 
 use testimony_core::json::lines;
-use testimony_core::{Recording, Warning};
+use testimony_core::{ReadError, ReadProblem, Recording, Warning};
 
 use crate::account::{Account, DraftReading};
-use crate::decode::encoding::{self, DETECTION_BYTES, TextEncoding, Zeros};
+use crate::decode::encoding::{TextReader, decode};
+use crate::decode::lines::{TornEnd, line_ending, validated};
 use crate::decode::window::Window;
-use crate::interpret::{Conventions, Interpreted, Interpreter};
+use crate::interpret::{Interpreted, Interpreter};
 use crate::reading::definition::Entry;
 use crate::reading::fields::Part;
-use sessions::detect_binary;
-
-pub use testimony_core::{EventWriter, ReadError, ReadProblem};
-
-pub use crate::decode::encoding::{is_plain, plain};
-pub use crate::reading::options::{FailedCas, Format, Keyed, ReadOptions};
-pub use jepsen::with_polled_messages;
-pub use robustness::read_etcd_report;
-pub use sessions::join_cobra_logs;
+use crate::reading::options::{Format, ReadOptions};
 
 impl Format {
-    /// The format that a file's content has the look of; JSON lines if it looks like none.
-    pub fn detect(bytes: &[u8]) -> Self {
-        if let Some(format) = detect_binary(bytes) {
-            return format;
-        }
-        let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
-        let text = match TextEncoding::of(start) {
-            TextEncoding::PlainText => Cow::Borrowed(bytes),
-            _ => encoding::plain(start),
-        };
-        detection::detect(&text, &Conventions::new()).unwrap_or(Format::JsonLines)
+    /// The format that the options name, or else the one that the start of a file has the look of;
+    /// JSON lines if it looks like none.
+    pub fn detect(start: &[u8], options: &ReadOptions) -> Self {
+        let text = decoded_bytes(start, options);
+        detection::format_of(&text, options).unwrap_or(Format::JsonLines)
     }
 }
 
@@ -51,31 +38,18 @@ impl Format {
 /// # Errors
 /// Says the line, the column and what is wrong there.
 pub fn read(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {
-    read_by(bytes, options, &Conventions::new())
+    read_accounted(bytes, options).map(|(recording, _)| recording)
 }
 
-/// Reads a history file under the user's conventions. O(n) in its length.
-///
-/// # Errors
-/// Says the line, the column and what is wrong there.
-pub fn read_by(
-    bytes: &[u8],
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<Recording, ReadError> {
-    read_accounted(bytes, options, conventions).map(|(recording, _)| recording)
-}
-
-/// Like [`read_by`], and also returns the account of how a foreign file was interpreted.
+/// Like [`read`], and also returns the account of how a foreign file was interpreted.
 ///
 /// # Errors
 /// Says the line, the column and what is wrong there.
 pub fn read_accounted(
     bytes: &[u8],
     options: &ReadOptions,
-    conventions: &Conventions,
 ) -> Result<(Recording, Option<Account>), ReadError> {
-    match parse_file(bytes, options, conventions)? {
+    match parse_file(&decoded_bytes(bytes, options), options)? {
         ParsedFile::Verbatim(recording) => Ok((*recording, None)),
         ParsedFile::Interpreted(mut interpreted) => {
             interpreted.unpack_all()?;
@@ -84,52 +58,78 @@ pub fn read_accounted(
     }
 }
 
+/// Gives a history file as the parsers take it: a text in UTF-8 without a byte order mark, and a
+/// binary format as it is. The parsers validate the text.
+///
+/// # Errors
+/// Those of `source`.
+pub fn decoded<'a>(
+    mut source: impl Read + Send + 'a,
+    options: &ReadOptions,
+) -> io::Result<Box<dyn Read + Send + 'a>> {
+    let mut start = Vec::new();
+    let mut first = source.by_ref().take(sessions::BINARY_START_BYTES);
+    first.read_to_end(&mut start)?;
+    let is_binary = is_binary(&start, options);
+    let source = Cursor::new(start).chain(source);
+    Ok(if is_binary {
+        Box::new(source)
+    } else {
+        Box::new(TextReader::new(source, options.encoding))
+    })
+}
+
+/// Does what [`decoded`] does, for bytes in memory.
+fn decoded_bytes<'a>(bytes: &'a [u8], options: &ReadOptions) -> Cow<'a, [u8]> {
+    if is_binary(bytes, options) {
+        Cow::Borrowed(bytes)
+    } else {
+        decode(bytes, options.encoding)
+    }
+}
+
+/// Whether a file has a binary format. Its first number may look like a byte order mark.
+fn is_binary(start: &[u8], options: &ReadOptions) -> bool {
+    let format = sessions::detect_binary(start);
+    format.is_some() && (options.format.is_none() || options.format == format)
+}
+
 /// Drafts a reading (a mapping from a file's fields to the parts of an operation) from the first
 /// bytes of the file, even if they make no valid history.
 ///
 /// Only tables, foreign JSON, and EDN with one map for each operation have such a mapping. Returns
-/// `None` for any other format.
-pub fn draft(
-    start: &[u8],
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Option<DraftReading> {
-    let bytes = encoding::plain(start);
-    let format = options
-        .format
-        .or_else(|| detection::detect(&bytes, conventions))?;
-    let text = String::from_utf8_lossy(&bytes);
+/// `None` for any other format, and for invalid text.
+pub fn draft(start: &[u8], options: &ReadOptions) -> Option<DraftReading> {
+    let text = decoded_bytes(start, options);
+    let text = match str::from_utf8(&text) {
+        Ok(text) => text,
+        // The first bytes may end within a character.
+        Err(error) if error.error_len().is_none() => text.utf8_chunks().next()?.valid(),
+        Err(_) => return None,
+    };
 
-    match format {
-        Format::Edn | Format::PorcupineKv => draft_for_edn(&text, options, conventions),
-        Format::Records | Format::Table => {
-            let without_byte_order_mark = text.trim_start_matches('\u{feff}');
-            let mut window = Window::whole(without_byte_order_mark);
-            let mut interpreter = Interpreter::new(format, options, conventions).ok()?;
-            records::draft(format, &mut window, &mut interpreter)
-        }
+    match detection::format_of(text.as_bytes(), options)? {
+        Format::Edn | Format::PorcupineKv => draft_for_edn(text, options),
+        format @ (Format::Records | Format::Table) => draft_for_records(format, text, options),
         _ => None,
     }
 }
 
+fn draft_for_records(format: Format, text: &str, options: &ReadOptions) -> Option<DraftReading> {
+    let mut interpreter = Interpreter::new(format, options).ok()?;
+    records::draft(format, &mut Window::whole(text), &mut interpreter)
+}
+
 /// Drafts a reading for EDN with one map for each operation. The user has to convert such a file
 /// to JSON, so the draft is for that JSON.
-fn draft_for_edn(
-    text: &str,
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Option<DraftReading> {
+fn draft_for_edn(text: &str, options: &ReadOptions) -> Option<DraftReading> {
     let has_map_per_event = text.contains(":type :invoke");
     if has_map_per_event {
         return None;
     }
 
     let json = edn::first_operation(text)?;
-    let json_options = ReadOptions {
-        format: Some(Format::Records),
-        ..*options
-    };
-    let mut json_draft = draft(json.as_bytes(), &json_options, conventions)?;
+    let mut json_draft = draft_for_records(Format::Records, &json, options)?;
     json_draft.needs_json = true;
     Some(json_draft)
 }
@@ -150,101 +150,51 @@ impl ParsedFile {
     }
 }
 
-/// Whether the options or conventions change the events even of a format that states each part, so
-/// that a line cannot be read by itself.
-pub fn rereads(options: &ReadOptions, conventions: &Conventions) -> bool {
-    conventions.has_user_instructions()
-        || options.failed_cas != FailedCas::Detect
-        || options.keyed == Keyed::Yes
-}
+/// Parses a [`decoded`] history file, and detects its format unless the user gave one.
+pub(crate) fn parse_file(text: &[u8], options: &ReadOptions) -> Result<ParsedFile, ReadError> {
+    let format = detection::format_of(text, options);
+    let format = format.ok_or_else(|| detection::unknown_format_error(text))?;
 
-/// Parses a history file, detecting its encoding and, unless the user gave one, its format.
-///
-/// `options` say how to parse the file, and `conventions` what its fields and names mean.
-pub(crate) fn parse_file(
-    bytes: &[u8],
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<ParsedFile, ReadError> {
-    // Look for binary formats first, because decoding them as text would corrupt them.
-    if let Some(format) = detect_binary(bytes)
-        && options.format.is_none_or(|requested| requested == format)
+    // The parser of our own format handles a torn end itself, and a binary format has no lines.
+    if format != Format::JsonLines
+        && !is_binary(text, options)
+        && let Some(torn) = TornEnd::find(text)
     {
-        return parse_as(format, bytes, options, conventions);
-    }
-
-    // Convert UTF-16 and lone `\r` line endings now. Whether other text is UTF-8 or Windows-1252
-    // shows only during parsing.
-    let text = encoding::plain(bytes);
-    let format = options
-        .format
-        .or_else(|| detection::detect(&text, conventions))
-        .ok_or_else(|| detection::unknown_format_error(&text))?;
-
-    // Our own format needs no repairs: it is always UTF-8, and its parser handles a damaged end.
-    if format == Format::JsonLines {
-        return parse_as(format, &text, options, conventions);
-    }
-
-    // A power loss can leave zero bytes at the end of a file, so parse only what precedes them.
-    if let Some(zeros) = Zeros::at_the_end(&text) {
-        let mut parsed = parse_utf8_or_windows_1252(format, zeros.before, options, conventions)?;
-        parsed.warn(Warning::TornLastLine { line: zeros.line });
+        let mut parsed = parse_as(format, torn.before, options)?;
+        parsed.warn(Warning::TornLastLine { line: torn.line });
         return Ok(parsed);
     }
-
-    parse_utf8_or_windows_1252(format, &text, options, conventions)
-}
-
-/// Parses a text as UTF-8, or with a warning as Windows-1252. If both fail, the first error counts.
-fn parse_utf8_or_windows_1252(
-    format: Format,
-    bytes: &[u8],
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<ParsedFile, ReadError> {
-    let utf8_error = match parse_as(format, bytes, options, conventions) {
-        Err(error) if error.problem == ReadProblem::NotUtf8 => error,
-        result => return result,
-    };
-
-    let decoded = encoding::decode_code_page(bytes);
-    let Ok(mut parsed) = parse_as(format, &decoded, options, conventions) else {
-        return Err(utf8_error);
-    };
-    let line = utf8_error.place.line;
-    parsed.warn(Warning::CodePage { line });
-    Ok(parsed)
+    parse_as(format, text, options)
 }
 
 /// Runs the parser for `format`, and interprets the events if necessary: that applies the user's
 /// options, and infers what the file leaves unsaid.
-fn parse_as(
-    format: Format,
-    bytes: &[u8],
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<ParsedFile, ReadError> {
+fn parse_as(format: Format, bytes: &[u8], options: &ReadOptions) -> Result<ParsedFile, ReadError> {
     // EDN, foreign JSON and tables have a streaming reader, which does both steps.
     if has_streaming_reader(format) {
-        let mut read_buffer = Window::whole(encoding::utf8(bytes)?);
-        let interpreted = read_streaming(format, &mut read_buffer, options, conventions)?;
+        let mut read_buffer = Window::whole(validated(bytes)?);
+        let interpreted = read_streaming(format, &mut read_buffer, options)?;
         return Ok(ParsedFile::Interpreted(interpreted.into()));
     }
 
     // The remaining formats have fixed field names, so a request for others cannot be obeyed.
-    let mut interpreter = Interpreter::new(format, options, conventions)?;
+    let mut interpreter = Interpreter::new(format, options)?;
     reject_renamed_fields(format, &interpreter)?;
+
+    // A parser of lines would take such a file for one line, and may drop all but its first event.
+    if format != Format::JsonLines && !is_binary(bytes, options) && line_ending(bytes) == b'\r' {
+        return Err(ReadError::of_file(ReadProblem::ReturnsAlone));
+    }
 
     match format {
         // Jepsen's texts always need inference, so their parsers feed the interpreter directly.
-        Format::JepsenText => jepsen::read_text(encoding::utf8(bytes)?, &mut interpreter)?,
-        Format::JepsenLog => jepsen::read_log(encoding::utf8(bytes)?, &mut interpreter)?,
+        Format::JepsenText => jepsen::read_text(validated(bytes)?, &mut interpreter)?,
+        Format::JepsenLog => jepsen::read_log(validated(bytes)?, &mut interpreter)?,
 
         // The other formats state everything, so their events can usually be returned as they are.
         _ => {
             let recording = parse_unambiguous(format, bytes, options, &mut interpreter)?;
-            if !needs_interpreting(&interpreter, options, conventions) {
+            if !needs_interpreting(&interpreter, options) {
                 return Ok(ParsedFile::Verbatim(recording.into()));
             }
             interpreter.take_unambiguous(recording)?;
@@ -264,8 +214,9 @@ fn parse_unambiguous(
     match format {
         Format::JsonLines => jsonl::read(bytes, options),
         Format::PorcupineLog => {
-            let recording = porcupine::read_log(bytes, options)?;
-            interpreter.ledger.account.restarts = jepsen::restarts(encoding::utf8(bytes)?);
+            let text = validated(bytes)?;
+            let recording = porcupine::read_log(text, options)?;
+            interpreter.ledger.account.restarts = jepsen::restarts(text);
             interpreter.has_keyed_reads = recording.events.iter().any(porcupine::asks_for_key);
             Ok(recording)
         }
@@ -274,12 +225,8 @@ fn parse_unambiguous(
 }
 
 /// Whether the events from [`parse_unambiguous`] have to be changed before they can be used.
-fn needs_interpreting(
-    interpreter: &Interpreter<'_>,
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> bool {
-    let user_changes_events = rereads(options, conventions) || conventions.clock_error > 0;
+fn needs_interpreting(interpreter: &Interpreter<'_>, options: &ReadOptions) -> bool {
+    let user_changes_events = options.rereads() || options.clock_error_nanos() > 0;
     let has_several_runs = !interpreter.ledger.account.restarts.is_empty();
     user_changes_events || has_several_runs || interpreter.has_keyed_reads
 }
@@ -318,14 +265,13 @@ pub(crate) fn read_streaming(
     format: Format,
     text: &mut Window<'_>,
     options: &ReadOptions,
-    conventions: &Conventions,
 ) -> Result<Interpreted, ReadError> {
-    let mut interpreter = Interpreter::new(format, options, conventions)?;
+    let mut interpreter = Interpreter::new(format, options)?;
     let read_records = match format {
         Format::Records => records::read_json,
         Format::Table => records::read_table,
         _ => {
-            edn::read(text, options, &mut interpreter)?;
+            edn::read(text, &mut interpreter)?;
             return interpreter.finish();
         }
     };
@@ -337,7 +283,7 @@ pub(crate) fn read_streaming(
 
     // Pairing by client is much faster than by id, so ids are used only once that has failed.
     text.rewind()?;
-    interpreter = Interpreter::new(format, options, conventions)?;
+    interpreter = Interpreter::new(format, options)?;
     interpreter.needs_ids = true;
     read_records(text, &mut interpreter)?;
     interpreter.finish()

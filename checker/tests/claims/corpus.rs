@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use testimony_checker::{Budget, Judgement, Verdict, check_recorded, verify_recorded};
-use testimony_history::{Conventions, Model, ReadOptions, RecordedHistory, Value, read_by};
+use testimony_history::{Model, ReadOptions, RecordedHistory, Value, read};
 
 /// The most steps that a history of the corpus may take.
 const STEPS_MOST: u64 = 1_000_000;
@@ -30,9 +30,11 @@ fn judge(file: &Path, model: Option<Model>, initial: Option<Value>) -> Judged {
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let named = |model: &&Model| name.starts_with(&format!("{}-", model.name()));
     let known = model.or(Model::ALL.iter().find(named).copied());
-    let conventions = known.map_or_else(Conventions::new, |model| Conventions::new().model(model));
-    let recording = read_by(&bytes, &ReadOptions::default(), &conventions)
-        .unwrap_or_else(|e| panic!("{}: {e}", file.display()));
+    let options = ReadOptions {
+        model: known,
+        ..ReadOptions::default()
+    };
+    let recording = read(&bytes, &options).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
     let model = known
         .or(recording.header.model)
         .unwrap_or_else(|| panic!("{}: no model has this name", file.display()));

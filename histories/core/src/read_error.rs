@@ -30,9 +30,12 @@ pub enum ReadProblem {
     /// The header is of a later version of the format.
     #[error("version {0} of the history format is not known; this program reads version 1")]
     Version(Box<str>),
-    /// A byte that is not UTF-8.
-    #[error("not UTF-8")]
-    NotUtf8,
+    /// Bytes that are no character in the file's encoding.
+    #[error("invalid text in the file's encoding, which is UTF-8 by default")]
+    InvalidText,
+    /// A format of lines in which `\r` alone ends them.
+    #[error("CR alone ends this line, and this format needs LF or CRLF")]
+    ReturnsAlone,
     /// The text ends in the middle of something.
     #[error("{0} breaks off here")]
     Unfinished(&'static str),
@@ -230,13 +233,10 @@ impl ReadError {
             ReadProblem::KeyMissing { .. } => {
                 Some("--keyed yes (and fix this line), or --keyed no")
             }
-            // An invalid first byte suggests the byte order mark of UTF-16, which Windows writes.
-            ReadProblem::NotUtf8 if self.place == (Place { line: 1, column: 1 }) => {
-                Some("if the file is UTF-16: iconv -f UTF-16 -t UTF-8 IN > OUT")
-            }
-            ReadProblem::NotUtf8 => Some(
-                "if it was saved by an editor on Windows: iconv -f WINDOWS-1252 -t UTF-8 IN > OUT",
+            ReadProblem::InvalidText => Some(
+                "name the file's encoding with --encoding LABEL, such as windows-1252 or shift_jis",
             ),
+            ReadProblem::ReturnsAlone => Some("tr '\\r' '\\n' < IN > OUT"),
             _ => None,
         }
     }

@@ -8,15 +8,12 @@ use testimony_core::{CompactHistory, Event, Model, Process, ReadError, ReadProbl
 
 use super::pairing::ColumnPairing;
 use super::scanner::Scanner;
-use super::{
-    CompactError, CompactOptions, CompactRecording, Intake, ModelFrom, beginning, explicit_model,
-    transactions,
-};
+use super::transactions::stream::scan_events;
+use super::{CompactError, CompactRecording, ModelFrom, beginning, explicit_model, without_extras};
 use crate::account::Account;
-use crate::decode::encoding::TextEncoding;
 use crate::decode::relay;
 use crate::decode::window::{AHEAD, Window};
-use crate::interpret::{Conventions, Events, Interpreted, UnclearFailures, Unpacker};
+use crate::interpret::{Events, Interpreted, UnclearFailures, Unpacker};
 use crate::parse::jsonl::EventLine;
 use crate::parse::{self, ParsedFile, detection};
 use crate::reading::options::{Format, ReadOptions};
@@ -26,19 +23,18 @@ const BATCH: usize = 4096;
 
 type Source<'a> = Box<dyn Read + Send + 'a>;
 
-/// Parses a file whose first bytes are in `buffer`, and whose other bytes come from `source`.
+/// Parses a decoded file whose first bytes are in `buffer`, and whose other bytes come from `source`.
 /// `open` opens the file again if parsing has to start over.
 pub(super) fn read<'a>(
     mut buffer: Vec<u8>,
     mut source: Source<'a>,
     open: &mut dyn FnMut() -> io::Result<Source<'a>>,
     options: &ReadOptions,
-    conventions: &Conventions,
 ) -> Result<ParsedFile, CompactError> {
     // Try to stream a long file, so that its text is never in memory as a whole.
-    if let Some(format) = streamable_format(&mut buffer, &mut source, options, conventions)? {
+    if let Some(format) = streamable_format(&mut buffer, &mut source, options)? {
         let streamed = Window::over(&buffer, &mut source)
-            .and_then(|mut text| parse::read_streaming(format, &mut text, options, conventions));
+            .and_then(|mut text| parse::read_streaming(format, &mut text, options));
         match streamed {
             Ok(interpreted) => return Ok(ParsedFile::Interpreted(Box::new(interpreted))),
             Err(error) if error.problem == ReadProblem::OutOfMemory => return Err(error.into()),
@@ -51,7 +47,7 @@ pub(super) fn read<'a>(
     }
 
     source.read_to_end(&mut buffer)?;
-    Ok(parse::parse_file(&buffer, options, conventions)?)
+    Ok(parse::parse_file(&buffer, options)?)
 }
 
 /// Reads ahead into `buffer`, and returns the file's format if the file is long and can be parsed
@@ -60,34 +56,20 @@ fn streamable_format(
     buffer: &mut Vec<u8>,
     source: &mut Source<'_>,
     options: &ReadOptions,
-    conventions: &Conventions,
 ) -> io::Result<Option<Format>> {
-    let format = options
-        .format
-        .or_else(|| detection::detect(buffer, conventions));
+    let format = detection::format_of(buffer, options);
     let bytes_read = source.take(AHEAD as u64).read_to_end(buffer)?;
     let is_long = bytes_read == AHEAD;
-    Ok(format.filter(|&format| {
-        parse::has_streaming_reader(format)
-            && is_long
-            && TextEncoding::of(&buffer[..AHEAD]) == TextEncoding::PlainText
-    }))
+    Ok(format.filter(|&format| is_long && parse::has_streaming_reader(format)))
 }
 
-fn read_from<'a, R: Read + Send + 'a>(
+fn read_from<R: Read + Send>(
     mut open: impl FnMut() -> io::Result<R>,
     options: &ReadOptions,
-    conventions: &Conventions,
 ) -> Result<ParsedFile, CompactError> {
-    let mut open = || Ok(Box::new(open()?) as Source<'a>);
+    let mut open = || parse::decoded(open()?, options);
     let mut source = open()?;
-    read(
-        beginning(&mut source)?,
-        source,
-        &mut open,
-        options,
-        conventions,
-    )
+    read(beginning(&mut source)?, source, &mut open, options)
 }
 
 /// Reads a file in any format, and returns the events that `keeps` asks for, each with its line.
@@ -98,10 +80,9 @@ fn read_from<'a, R: Read + Send + 'a>(
 pub fn read_events<R: Read + Send>(
     open: impl FnMut() -> io::Result<R>,
     options: &ReadOptions,
-    conventions: &Conventions,
     keeps: &dyn Fn(&Event, u32) -> bool,
 ) -> Result<Vec<(Event, u32)>, CompactError> {
-    let recording = match read_from(open, options, conventions)? {
+    let recording = match read_from(open, options)? {
         ParsedFile::Verbatim(recording) => *recording,
         ParsedFile::Interpreted(mut interpreted) => {
             interpreted.unpack(&|placed| keeps(&placed.event, placed.line))?;
@@ -120,23 +101,19 @@ pub fn read_events<R: Read + Send>(
 pub fn read_account<R: Read + Send>(
     open: impl FnMut() -> io::Result<R>,
     options: &ReadOptions,
-    conventions: &Conventions,
 ) -> Result<Option<(Account, Option<Model>)>, CompactError> {
-    let mut conventions = conventions.clone();
-    conventions.drops_extras = true;
-    let ParsedFile::Interpreted(interpreted) = read_from(open, options, &conventions)? else {
+    let ParsedFile::Interpreted(interpreted) = read_from(open, &without_extras(options))? else {
         return Ok(None);
     };
-    let model = conventions.model.or(interpreted.recording.header.model);
+    let model = options.model.or(interpreted.recording.header.model);
     Ok(Some((interpreted.account, model.or(interpreted.suggested))))
 }
 
 /// Chooses the model of a parsed file, and pairs its calls and completions into operations.
 pub(super) fn pair(
     parsed: ParsedFile,
-    options: &CompactOptions,
-    takes_transactions: bool,
-) -> Result<Intake, CompactError> {
+    options: &ReadOptions,
+) -> Result<CompactRecording, CompactError> {
     let mut file = match parsed {
         ParsedFile::Interpreted(file) => *file,
         ParsedFile::Verbatim(recording) => return pair_event_list(*recording, options),
@@ -145,27 +122,27 @@ pub(super) fn pair(
         .ok_or_else(|| no_model_error(&file))?;
 
     // Transactions that are still packed can go straight into columns of their own.
-    if takes_transactions
+    if options.takes_transactions
         && model == Model::Txn
         && !file.is_unpacked()
-        && let Some((columns, recording)) =
-            transactions::scan_events(&file, model_from, options.threads)
+        && let Some(recording) = scan_events(&file, model_from, options.threads)
     {
-        let mut intake = intake_of(file, recording);
-        intake.transactions = Some(columns);
-        return Ok(intake);
+        return Ok(with_account(recording, file));
     }
 
     let recording = pair_operations(&mut file, model, model_from, options.threads)?;
-    Ok(intake_of(file, recording))
+    Ok(with_account(recording, file))
 }
 
 /// Chooses the model of a plain list of events, and pairs them.
-fn pair_event_list(recording: Recording, options: &CompactOptions) -> Result<Intake, CompactError> {
+fn pair_event_list(
+    recording: Recording,
+    options: &ReadOptions,
+) -> Result<CompactRecording, CompactError> {
     let suggested = Words::of(&recording.events).suggested_model();
     let (model, model_from) =
         choose_model(&recording, options, suggested).ok_or(CompactError::NoModel)?;
-    pair_recording(recording, model, model_from).map(Intake::stated)
+    pair_recording(recording, model, model_from)
 }
 
 /// The error for a file that fits no model. It names the function at fault, if there is one.
@@ -195,19 +172,19 @@ fn pair_operations(
     }
 }
 
-/// Combines a `recording` with the facts about how its `file` was interpreted.
-fn intake_of(file: Interpreted, recording: CompactRecording) -> Intake {
-    Intake {
+/// Adds to a `recording` the facts about how its `file` was interpreted.
+fn with_account(recording: CompactRecording, file: Interpreted) -> CompactRecording {
+    CompactRecording {
         tells_initial: file.tells_initial,
         is_by_clocks: file.is_by_clocks,
         account: Some(file.account),
-        ..Intake::stated(recording)
+        ..recording
     }
 }
 
 fn choose_model(
     recording: &Recording,
-    options: &CompactOptions,
+    options: &ReadOptions,
     suggested: Option<Model>,
 ) -> Option<(Model, ModelFrom)> {
     let suggested = suggested.map(|model| (model, ModelFrom::Functions));
@@ -234,13 +211,11 @@ fn pair_in_batches(
     recording.warnings.extend(possible_mismatches.warning());
     recording.warnings.extend(closed.warnings);
     Ok(CompactRecording {
-        header: recording.header,
-        history: closed.history?,
-        model_from,
         nemesis: closed.nemesis,
         events: closed.events.into(),
         completed: closed.completed,
         warnings: recording.warnings,
+        ..CompactRecording::stated(recording.header, closed.history?, model_from)
     })
 }
 
@@ -293,12 +268,10 @@ fn pair_recording(
     warnings.extend(oddities);
     let happened = history.rows().iter().filter(|row| row.fate.happened());
     Ok(CompactRecording {
-        header: recording.header,
         completed: happened.count() as u64,
-        history,
-        model_from,
         nemesis: nemesis.filter(|(_, event)| named(event)).collect(),
         events,
         warnings,
+        ..CompactRecording::stated(recording.header, history, model_from)
     })
 }

@@ -1,172 +1,230 @@
-//! Text as other programs save it, made UTF-8 whose lines end with `\n`.
+//! The one place where the bytes of a file become UTF-8.
 //!
-//! PowerShell writes UTF-16 with `>`, editors on Windows save in its code pages, and old ones end a
-//! line with `\r` alone. What a big clean file costs is a look at its first and its last bytes.
+//! A byte order mark decides the encoding. Without one, it is the encoding that the user names, or
+//! else UTF-8. UTF-8 is passed on untouched, and the parsers validate it as they read it.
+//!
+//! The usual adapter, `encoding_rs_io`, does not serve here. It turns every invalid sequence into
+//! U+FFFD, which would make different values equal, and it cannot go on when a file grows.
 
 use std::borrow::Cow;
+use std::io::{self, Cursor, Read};
 
-use encoding_rs::{Encoding, UTF_16BE, UTF_16LE, WINDOWS_1252};
-use testimony_core::place::ordinal;
-use testimony_core::{Place, ReadError, ReadProblem};
+use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
-/// How many bytes tell the encoding and the format of a file.
-pub(crate) const DETECTION_BYTES: usize = 4096;
+/// The length of the longest byte order mark.
+const MARK_MAX: usize = 3;
 
-/// The prefix that some editors add to UTF-8 files.
-pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+/// Stands for an invalid sequence. UTF-8 never has this byte, so a parser refuses it at its place.
+const INVALID: u8 = 0xff;
 
-/// The encoding and the line endings of a file, as its first bytes show them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum TextEncoding {
-    /// The file is not UTF-16, and its lines end with `\n`.
-    PlainText,
-    /// UTF-16, in either byte order.
-    Wide(&'static Encoding),
-    /// Lines end with `\r` alone.
-    WithReturns,
+/// Stands for a character in which the file ends. It begins a character of UTF-8, so a parser sees
+/// a torn line.
+const UNFINISHED: u8 = 0xc2;
+
+/// How many bytes are converted at a time.
+const PIECE: usize = 1 << 16;
+
+/// Converts a whole file to UTF-8 without a byte order mark. O(1) for UTF-8.
+///
+/// The result is valid UTF-8 only if the file is valid in its encoding.
+pub fn decode<'a>(bytes: &'a [u8], named: Option<&'static Encoding>) -> Cow<'a, [u8]> {
+    let (mut decoder, rest) = TextDecoder::behind_mark(bytes, named);
+    if let TextDecoder::Utf8 = decoder {
+        return Cow::Borrowed(rest);
+    }
+    let mut text = Vec::new();
+    decoder.push(rest, &mut text);
+    decoder.finish(&mut text);
+    Cow::Owned(text)
 }
 
-impl TextEncoding {
-    /// Detects the encoding from the beginning of a file.
-    pub(crate) fn of(start: &[u8]) -> Self {
-        match start {
-            [0xff, 0xfe, ..] => TextEncoding::Wide(UTF_16LE),
-            [0xfe, 0xff, ..] => TextEncoding::Wide(UTF_16BE),
-            // Without a mark: every history begins with two characters of ASCII.
-            [1..=255, 0, 1..=255, 0, ..] => TextEncoding::Wide(UTF_16LE),
-            [0, 1..=255, 0, 1..=255, ..] => TextEncoding::Wide(UTF_16BE),
-            _ if !start.contains(&b'\n') && start.contains(&b'\r') => TextEncoding::WithReturns,
-            _ => TextEncoding::PlainText,
+/// Does what [`decode`] does, for a file that comes in pieces.
+#[derive(Debug)]
+pub(crate) enum TextDecoder {
+    /// The bytes so far are too few to hold a byte order mark.
+    Starting {
+        start: Vec<u8>,
+        named: Option<&'static Encoding>,
+    },
+    Utf8,
+    Other(Decoder),
+}
+
+impl TextDecoder {
+    pub(crate) fn new(named: Option<&'static Encoding>) -> Self {
+        let start = Vec::new();
+        TextDecoder::Starting { start, named }
+    }
+
+    /// The decoder for a file that begins with `start`, and the bytes that follow its mark.
+    fn behind_mark<'a>(start: &'a [u8], named: Option<&'static Encoding>) -> (Self, &'a [u8]) {
+        let (encoding, mark) = Encoding::for_bom(start).unwrap_or((named.unwrap_or(UTF_8), 0));
+        let decoder = if encoding == UTF_8 {
+            TextDecoder::Utf8
+        } else {
+            TextDecoder::Other(encoding.new_decoder_without_bom_handling())
+        };
+        (decoder, &start[mark..])
+    }
+
+    /// Appends the text of the next `bytes`, which may end anywhere.
+    pub(crate) fn push(&mut self, bytes: &[u8], text: &mut Vec<u8>) {
+        match self {
+            TextDecoder::Starting { start, .. } => {
+                start.extend_from_slice(bytes);
+                if start.len() >= MARK_MAX {
+                    self.leave_start(text);
+                }
+            }
+            TextDecoder::Utf8 => text.extend_from_slice(bytes),
+            TextDecoder::Other(decoder) => convert(decoder, bytes, false, text),
+        }
+    }
+
+    /// Appends what is left when the file has ended.
+    pub(crate) fn finish(&mut self, text: &mut Vec<u8>) {
+        self.leave_start(text);
+        // A `Decoder` must not be used after its last input.
+        if let TextDecoder::Other(mut decoder) = std::mem::replace(self, TextDecoder::Utf8) {
+            convert(&mut decoder, &[], true, text);
+        }
+    }
+
+    fn leave_start(&mut self, text: &mut Vec<u8>) {
+        if let TextDecoder::Starting { start, named } = self {
+            let start = std::mem::take(start);
+            let (decoder, rest) = TextDecoder::behind_mark(&start, *named);
+            *self = decoder;
+            self.push(rest, text);
         }
     }
 }
 
-/// Whether a file that begins so can be read line by line: it is not in UTF-16, and its lines do
-/// not end with `\r` alone.
-pub fn is_plain(start: &[u8]) -> bool {
-    TextEncoding::of(&start[..start.len().min(DETECTION_BYTES)]) == TextEncoding::PlainText
-}
-
-/// Converts UTF-16 to UTF-8, and lone `\r` line endings to `\n`. Other files are returned as they
-/// are, in O(1).
-pub fn plain(bytes: &[u8]) -> Cow<'_, [u8]> {
-    let start = &bytes[..bytes.len().min(DETECTION_BYTES)];
-    match TextEncoding::of(start) {
-        TextEncoding::PlainText => Cow::Borrowed(bytes),
-        TextEncoding::Wide(encoding) => {
-            let (text, _) = encoding.decode_with_bom_removal(bytes);
-            let text = text.into_owned().into_bytes();
-            match TextEncoding::of(&text[..text.len().min(DETECTION_BYTES)]) {
-                TextEncoding::WithReturns => Cow::Owned(with_newlines(text)),
-                _ => Cow::Owned(text),
-            }
+fn convert(decoder: &mut Decoder, mut bytes: &[u8], is_end: bool, text: &mut Vec<u8>) {
+    let mut buffer = [0; 1 << 12];
+    loop {
+        let (result, read, written) =
+            decoder.decode_to_utf8_without_replacement(bytes, &mut buffer, is_end);
+        text.extend_from_slice(&buffer[..written]);
+        bytes = &bytes[read..];
+        match result {
+            DecoderResult::InputEmpty => return,
+            DecoderResult::OutputFull => {}
+            DecoderResult::Malformed(..) => text.push(if is_end { UNFINISHED } else { INVALID }),
         }
-        TextEncoding::WithReturns => Cow::Owned(with_newlines(bytes.to_vec())),
     }
 }
 
-fn with_newlines(mut text: Vec<u8>) -> Vec<u8> {
-    for byte in text.iter_mut().filter(|byte| **byte == b'\r') {
-        *byte = b'\n';
+/// Does what [`decode`] does, for a source that is read. UTF-8 goes straight to the caller.
+pub(crate) struct TextReader<R> {
+    source: R,
+    decoder: TextDecoder,
+    /// The text that is decoded and waits to be read.
+    waiting: Cursor<Vec<u8>>,
+}
+
+impl<R> TextReader<R> {
+    pub(crate) fn new(source: R, named: Option<&'static Encoding>) -> Self {
+        TextReader {
+            source,
+            decoder: TextDecoder::new(named),
+            waiting: Cursor::default(),
+        }
     }
-    text
 }
 
-/// Bytes that are no UTF-8, as the code page of western Windows. Each byte is a character of its
-/// own, so whatever the code page was, equal texts stay equal and others differ.
-pub(crate) fn decode_code_page(bytes: &[u8]) -> Vec<u8> {
-    let (text, _) = WINDOWS_1252.decode_without_bom_handling(bytes);
-    text.into_owned().into_bytes()
-}
-
-/// Validates bytes as UTF-8, and removes a byte order mark.
-pub(crate) fn utf8(bytes: &[u8]) -> Result<&str, ReadError> {
-    let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
-    std::str::from_utf8(bytes).map_err(|error| ReadError {
-        place: Place::of(bytes, error.valid_up_to()),
-        problem: ReadProblem::NotUtf8,
-    })
-}
-
-/// The zeros that a power loss leaves after the last saved bytes.
-pub(crate) struct Zeros<'a> {
-    /// The bytes before the zeros, up to the end of a line.
-    pub(crate) before: &'a [u8],
-    /// The line on which the trailing zero bytes begin.
-    pub(crate) line: u32,
-}
-
-impl<'a> Zeros<'a> {
-    /// The zeros at the end, if there are any. O(1) if not.
-    pub(crate) fn at_the_end(bytes: &'a [u8]) -> Option<Self> {
-        (bytes.last() == Some(&0)).then(|| {
-            let saved = bytes.iter().rposition(|byte| *byte != 0);
-            let saved = saved.map_or(0, |last| last + 1);
-            let line = Place::of(bytes, saved).line;
-            let end = memchr::memrchr(b'\n', &bytes[..saved]);
-            Zeros {
-                before: &bytes[..end.map_or(0, |newline| newline + 1)],
-                line,
+impl<R: Read> Read for TextReader<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            let read = self.waiting.read(buffer)?;
+            if read > 0 || buffer.is_empty() {
+                return Ok(read);
             }
-        })
+            let wanted = match self.decoder {
+                TextDecoder::Utf8 => return self.source.read(buffer),
+                TextDecoder::Starting { .. } => MARK_MAX,
+                TextDecoder::Other(_) => PIECE,
+            };
+
+            let mut bytes = vec![0; wanted];
+            let mut text = Vec::new();
+            match self.source.read(&mut bytes)? {
+                0 => self.decoder.finish(&mut text),
+                read => self.decoder.push(&bytes[..read], &mut text),
+            }
+            self.waiting = Cursor::new(text);
+        }
     }
-}
-
-/// A line of a text, without its line ending.
-pub(crate) struct TextLine<'a> {
-    /// The line's number, from 1.
-    pub(crate) number: u32,
-    pub(crate) line: &'a str,
-    pub(crate) has_newline: bool,
-}
-
-/// The lines of a text that are not blank.
-pub(crate) fn lines(text: &str) -> impl Iterator<Item = TextLine<'_>> {
-    let lines = text.split_inclusive('\n').enumerate();
-    lines
-        .map(|(index, line)| TextLine {
-            number: ordinal(index),
-            line: line.trim_end_matches(['\n', '\r']),
-            has_newline: line.ends_with('\n'),
-        })
-        .filter(|TextLine { line, .. }| !line.trim().is_empty())
 }
 
 #[cfg(test)]
 mod tests {
+    use encoding_rs::{SHIFT_JIS, UTF_16BE, UTF_16LE, WINDOWS_1252};
+
     use super::*;
 
-    #[test]
-    fn files_of_every_program_become_the_same_text() {
-        let text = "{\"a\":\"é\"}\n2\n";
-        let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
-        let returns = text.replace('\n', "\r").into_bytes();
-        let wide_returns: Vec<u8> = text
-            .replace('\n', "\r")
-            .encode_utf16()
-            .flat_map(u16::to_le_bytes)
-            .collect();
-        for bytes in [
-            text.as_bytes().to_vec(),
-            little.clone(),
-            big.clone(),
-            [&b"\xff\xfe"[..], &little].concat(),
-            [&b"\xfe\xff"[..], &big].concat(),
-            returns,
-            wide_returns,
-        ] {
-            assert_eq!(plain(&bytes), text.as_bytes(), "{bytes:?}");
+    /// The text of a file, which is the same whether it comes whole, byte by byte, or from a reader.
+    fn text_of(bytes: &[u8], named: Option<&'static Encoding>) -> Vec<u8> {
+        let whole = decode(bytes, named).into_owned();
+
+        let mut decoder = TextDecoder::new(named);
+        let mut pushed = Vec::new();
+        for byte in bytes.chunks(1) {
+            decoder.push(byte, &mut pushed);
         }
-        assert_eq!(decode_code_page(b"\xe9\x80"), "é€".as_bytes());
+        decoder.finish(&mut pushed);
+        assert_eq!(pushed, whole);
+
+        let mut read = Vec::new();
+        let mut reader = TextReader::new(bytes, named);
+        reader.read_to_end(&mut read).unwrap();
+        assert_eq!(read, whole);
+        whole
     }
 
     #[test]
-    fn what_a_loss_of_power_leaves_is_cut_off_behind_the_last_whole_line() {
-        let zeros = Zeros::at_the_end(b"1\n2\n{\"a\0\0\0").unwrap();
-        assert_eq!((zeros.before, zeros.line), (&b"1\n2\n"[..], 3));
-        assert_eq!(Zeros::at_the_end(b"\0\0").unwrap().before, b"");
-        assert!(Zeros::at_the_end(b"1\n").is_none());
-        assert!(Zeros::at_the_end(b"").is_none());
+    fn a_mark_decides_and_else_the_named_encoding_or_utf_8() {
+        for (bytes, named) in [
+            (&b"\xc3\xa9"[..], None),
+            (b"\xef\xbb\xbf\xc3\xa9", None),
+            (b"\xef\xbb\xbf\xc3\xa9", Some(WINDOWS_1252)),
+            (b"\xff\xfe\xe9\0", None),
+            (b"\xfe\xff\0\xe9", Some(UTF_16LE)),
+            (b"\0\xe9", Some(UTF_16BE)),
+            (b"\xe9", Some(WINDOWS_1252)),
+        ] {
+            assert_eq!(text_of(bytes, named), "é".as_bytes(), "{bytes:?}");
+        }
+        assert_eq!(text_of(b"", None), b"");
+        assert_eq!(text_of(b"\xff\xfe", None), b"");
+    }
+
+    #[test]
+    fn a_long_file_is_converted_whole() {
+        let text = text_of(&vec![0x80; PIECE + 7], Some(WINDOWS_1252));
+        assert!(text == "€".repeat(PIECE + 7).as_bytes());
+    }
+
+    #[test]
+    fn invalid_bytes_stay_invalid_and_a_real_replacement_character_stays_valid() {
+        assert_eq!(text_of(b"a\xe9b", None), b"a\xe9b");
+        assert_eq!(text_of(b"a\0\0\xd8b\0", Some(UTF_16LE)), b"a\xffb");
+        assert_eq!(text_of(b"a\x81 b", Some(SHIFT_JIS)), b"a\xff b");
+        assert_eq!(text_of(b"\xfd\xff", Some(UTF_16LE)), "\u{fffd}".as_bytes());
+    }
+
+    #[test]
+    fn a_file_that_ends_within_a_character_still_does() {
+        for bytes in [&b"a\0b"[..], b"a\0\x3d\xd8", b"a\0\x3d\xd8\0"] {
+            assert_eq!(text_of(bytes, Some(UTF_16LE)), [b'a', UNFINISHED]);
+        }
+    }
+
+    #[test]
+    fn utf_8_is_not_copied() {
+        assert!(matches!(
+            decode(b"\xef\xbb\xbfa", None),
+            Cow::Borrowed(b"a")
+        ));
     }
 }

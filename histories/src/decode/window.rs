@@ -6,7 +6,6 @@ use std::io::Read;
 use testimony_core::place::ordinal;
 use testimony_core::{Place, ReadError, ReadProblem};
 
-use crate::decode::encoding::BYTE_ORDER_MARK;
 use crate::decode::relay;
 
 /// How many bytes the window holds at least beyond the start of a record, unless the text ends.
@@ -18,7 +17,7 @@ pub(crate) const PART: usize = 1 << 17;
 /// A sliding window over a text.
 ///
 /// A window over a source gives up with an error on whatever is unusual: a record longer than
-/// [`AHEAD`], bytes that are no UTF-8, a source that fails. The caller then reads the file whole,
+/// [`AHEAD`], invalid text, a source that fails. The caller then reads the file whole,
 /// which also finds the right words for an error.
 pub(crate) struct Window<'a> {
     text: Cow<'a, str>,
@@ -32,8 +31,10 @@ pub(crate) struct Window<'a> {
 }
 
 /// Counts the lines of a window.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy)]
 struct LineCounter {
+    /// The byte that ends a line.
+    ending: u8,
     /// How many bytes lie before the window.
     dropped: usize,
     /// Up to which byte of the window lines are counted, and how many have ended there.
@@ -73,14 +74,13 @@ impl<'a> Window<'a> {
             text: Cow::Borrowed(text),
             source: None,
             incomplete_char: Vec::new(),
-            line_counter: LineCounter::default(),
+            line_counter: LineCounter::new(b'\n'),
             sequential_until: 0,
         }
     }
 
     /// A window over a text that begins with `start` and goes on in `source`.
     pub(crate) fn over(start: &[u8], source: &'a mut dyn Read) -> Result<Self, ReadError> {
-        let start = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(start);
         let mut window = Window {
             source: Some(source),
             incomplete_char: start.to_vec(),
@@ -94,12 +94,17 @@ impl<'a> Window<'a> {
         &self.text
     }
 
+    /// Sets the byte that ends a line, before any line is counted.
+    pub(crate) fn end_lines_with(&mut self, ending: u8) {
+        self.line_counter.ending = ending;
+    }
+
     /// Goes back to the beginning of the text, and gives up if that has been dropped.
     pub(crate) fn rewind(&mut self) -> Result<(), ReadError> {
         if self.line_counter.dropped > 0 || self.source.is_some() {
             return Err(fall_back_error());
         }
-        self.line_counter = LineCounter::default();
+        self.line_counter = LineCounter::new(self.line_counter.ending);
         self.sequential_until = 0;
         Ok(())
     }
@@ -248,7 +253,7 @@ impl<'a> Window<'a> {
         start: usize,
         end: usize,
     ) -> impl Fn(usize) -> u32 + use<> {
-        let newline = memchr::memchr(b'\n', &self.text.as_bytes()[start..end]);
+        let newline = memchr::memchr(self.line_counter.ending, &self.text.as_bytes()[start..end]);
         let line = start..newline.map_or(end, |newline| start + newline);
         move |at| {
             if line.contains(&at) {
@@ -280,6 +285,16 @@ fn scan_part(scanner: &mut impl PartScanner, text: &str, part: &PartRange) -> Pa
 }
 
 impl LineCounter {
+    fn new(ending: u8) -> Self {
+        LineCounter {
+            ending,
+            dropped: 0,
+            counted: 0,
+            ended: 0,
+            line_start: 0,
+        }
+    }
+
     fn place(&mut self, text: &[u8], at: usize) -> Place {
         let at = at.min(text.len());
         if at < self.counted {
@@ -288,11 +303,11 @@ impl LineCounter {
             self.line_start = self.dropped;
         }
         let passed = &text[self.counted..at];
-        if let Some(last) = memchr::memrchr(b'\n', passed) {
+        if let Some(last) = memchr::memrchr(self.ending, passed) {
             // Most records span one line, so look for a second newline before the slower count of
             // all.
-            let earlier = memchr::memchr(b'\n', &passed[..last]);
-            let count = |first| memchr::memchr_iter(b'\n', &passed[first..last]).count();
+            let earlier = memchr::memchr(self.ending, &passed[..last]);
+            let count = |first| memchr::memchr_iter(self.ending, &passed[first..last]).count();
             self.ended += 1 + earlier.map_or(0, count);
             self.line_start = self.dropped + self.counted + last + 1;
         }
@@ -306,9 +321,9 @@ impl LineCounter {
 
 impl RecordStart {
     /// The bytes to look for, and how far behind their start a record starts.
-    fn mark(self, first: &[u8]) -> (&[u8], usize) {
+    fn mark(self, first: &[u8], line_ending: u8) -> (&[u8], usize) {
         let RecordStart::FirstKey = self else {
-            return (b"\n", 1);
+            return (if line_ending == b'\r' { b"\r" } else { b"\n" }, 1);
         };
         let first = &first[..first.len().min(64)];
         let key = first.iter().position(u8::is_ascii_alphabetic).unwrap_or(0);
@@ -342,7 +357,7 @@ fn split_into_parts(
     mut lines: LineCounter,
 ) -> impl Iterator<Item = PartRange> + Send {
     let mut start = at;
-    let (mark, record_offset) = starts.mark(&text.as_bytes()[at..]);
+    let (mark, record_offset) = starts.mark(&text.as_bytes()[at..], lines.ending);
     let finder = memchr::memmem::Finder::new(mark);
     std::iter::from_fn(move || {
         let rest = text.as_bytes().get(start + size..)?;

@@ -154,7 +154,7 @@ impl Interpreter<'_> {
     fn has_irregular_transactions(&self) -> bool {
         self.statistics.has_unusual_transactions
             || !self.extras.key.is_empty()
-            || self.conventions.is_excerpt
+            || self.options.is_excerpt
     }
 
     /// Converts transactions to our format. That spans operations, so it unpacks all events.
@@ -165,7 +165,7 @@ impl Interpreter<'_> {
         is_too_large: bool,
     ) -> Result<Interpreted, ReadError> {
         let is_foreign = self.shape != RecordShape::Unambiguous;
-        let conventions = self.conventions;
+        let options = self.options;
         let has_clients = self.has_clients;
         events.rules.key = std::mem::take(&mut self.extras.key);
         let mut interpreted = self.into_interpreted(events, is_too_large);
@@ -176,9 +176,9 @@ impl Interpreter<'_> {
             rows::join(recording, field, has_clients)?;
         }
         if is_foreign {
-            transactions::normalize(recording, &conventions.not_clients);
+            transactions::normalize(recording, &options.not_clients);
         }
-        if conventions.is_excerpt {
+        if options.is_excerpt {
             start::restore_calls(recording);
         }
         interpreted.tells_initial |= recording.header.starts_by_key();
@@ -277,7 +277,8 @@ impl Interpreter<'_> {
 
     /// Whether the user's options make sense only if timestamps order the events.
     fn requires_timestamps(&self) -> bool {
-        self.conventions.clock_error > 0 || self.ledger.user_reading.order() == Some(Order::Time)
+        self.options.clock_error_nanos() > 0
+            || self.ledger.user_reading.order() == Some(Order::Time)
     }
 
     /// Whether any operation acquires or releases a lock.
@@ -289,7 +290,7 @@ impl Interpreter<'_> {
     /// Orders the events of a file in which each record holds a whole operation.
     fn order_by_start_and_end_times(&mut self) -> Result<(), ReadError> {
         let has_locks = self.has_lock_operations();
-        let not_clients = &self.conventions.not_clients;
+        let not_clients = &self.options.not_clients;
         let warnings = self.packed.order_operations(not_clients, has_locks)?;
         self.warnings.extend(warnings);
         Ok(())
@@ -304,7 +305,7 @@ impl Interpreter<'_> {
         }
 
         let has_locks = self.has_lock_operations();
-        let not_clients = &self.conventions.not_clients;
+        let not_clients = &self.options.not_clients;
         let warnings = self
             .packed
             .order_linked_events(uses_timestamps, not_clients, has_locks)?;
@@ -386,10 +387,10 @@ impl Interpreter<'_> {
     /// Fills in the header with what the user's options and the file's format imply.
     fn complete_header(&mut self) {
         let header: &mut Header = &mut self.header;
-        if self.conventions.clock_error > 0 {
-            header.set_clock_error(self.conventions.clock_error);
+        if self.options.clock_error_nanos() > 0 {
+            header.set_clock_error(self.options.clock_error_nanos());
         }
-        if self.conventions.is_excerpt {
+        if self.options.is_excerpt {
             header.set("excerpt", Value::Bool(true));
         }
         if self.format == Format::PorcupineKv || self.starts_as_empty_text {
@@ -430,10 +431,7 @@ impl Interpreter<'_> {
         let mut names = calls.filter_map(|call| rows::name(&call.event, &field, self.has_clients));
         let may_join = self.statistics.first_transaction.is_none()
             && self.shape != RecordShape::Unambiguous
-            && self
-                .conventions
-                .model
-                .is_none_or(|model| model == Model::Txn);
+            && self.options.model.is_none_or(|model| model == Model::Txn);
         if !may_join || !(is_named_by_user || names.any(|name| !seen.insert(name))) {
             self.ledger.account.unread.push(field);
             return None;
@@ -702,7 +700,7 @@ impl Interpreter<'_> {
         let names = self.with_further_processes(names.into_iter().map(|(name, _)| name), packed);
         let (numbers, warning) = ClientNumbers::assign(names, packed.processes.iter());
         rules.numbers = numbers;
-        rules.drops_names = self.conventions.drops_extras;
+        rules.drops_names = self.options.drops_extras;
         self.warnings.extend(warning);
     }
 

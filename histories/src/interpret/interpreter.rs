@@ -12,7 +12,6 @@ use testimony_core::{
     Warning,
 };
 
-use super::Conventions;
 use super::extras::Extras;
 use super::file_statistics::FileStatistics;
 use super::messages::Messages;
@@ -56,7 +55,6 @@ pub(crate) enum RecordShape {
 
 /// Takes what a reader finds, pairs calls with completions, and packs them.
 pub(crate) struct Interpreter<'a> {
-    pub(super) conventions: &'a Conventions,
     pub(crate) options: &'a ReadOptions,
     pub(super) format: Format,
     pub(crate) shape: RecordShape,
@@ -114,21 +112,16 @@ pub(crate) struct Interpreter<'a> {
 impl<'a> Interpreter<'a> {
     /// Creates an interpreter, which turns the events parsed from a file into operations.
     ///
-    /// `conventions` has the user's instructions, such as "the column `id` holds the key". Fails if
+    /// `options` have the user's instructions, such as "the column `id` holds the key". Fails if
     /// one of them assigns a column to something that operations do not have.
-    pub(crate) fn new(
-        format: Format,
-        options: &'a ReadOptions,
-        conventions: &'a Conventions,
-    ) -> Result<Self, ReadError> {
-        let field_mapping = conventions.user_reading()?;
+    pub(crate) fn new(format: Format, options: &'a ReadOptions) -> Result<Self, ReadError> {
+        let field_mapping = options.user_reading()?;
 
         Ok(Interpreter {
             // The settings.
             format,
             options,
-            conventions,
-            has_user_instructions: conventions.has_user_instructions(),
+            has_user_instructions: options.has_user_instructions(),
             separates_clients: false,
 
             // Defaults, which the parser may override once it has seen the start of the file.
@@ -203,17 +196,17 @@ impl<'a> Interpreter<'a> {
     }
 
     pub(crate) fn clock_error(&self) -> u64 {
-        self.conventions.clock_error
+        self.options.clock_error_nanos()
     }
 
     /// How many threads may read the text.
     pub(crate) fn threads(&self) -> usize {
-        self.conventions.threads
+        self.options.threads
     }
 
     /// How many bytes a thread reads at a time.
     pub(crate) fn block_bytes(&self) -> usize {
-        self.conventions.block.unwrap_or(PART).clamp(1, PART)
+        self.options.block.clamp(1, PART)
     }
 
     /// Takes `zero` off every time so far.
@@ -330,7 +323,7 @@ impl<'a> Interpreter<'a> {
 
     /// Renames an event's function as the user asked, or returns why the event is to be skipped.
     fn apply_user_instructions(&self, event: &mut Event) -> Result<(), Why> {
-        for name in &self.conventions.not_clients {
+        for name in &self.options.not_clients {
             if name.parse().map(Process::Client).as_ref() == Ok(&event.process) {
                 return Err(Why::NoClient(Arc::clone(name)));
             }
@@ -350,7 +343,7 @@ impl<'a> Interpreter<'a> {
     }
 
     pub(crate) fn model(&self) -> Option<Model> {
-        self.conventions.model.or(self.header.model)
+        self.options.model.or(self.header.model)
     }
 
     /// Takes the event out of `slot`, and pairs each call with the next completion of its process.
@@ -390,7 +383,7 @@ impl<'a> Interpreter<'a> {
             return Ok(());
         };
         self.needs_ids |= !is_unnamed(&next_call.process)
-            && is_client(next_call, self.model(), &self.conventions.not_clients);
+            && is_client(next_call, self.model(), &self.options.not_clients);
         self.store(number, &mut pair, None)
     }
 
@@ -517,10 +510,10 @@ impl<'a> Interpreter<'a> {
             return true;
         }
         let allows_named_clients =
-            self.shape != RecordShape::Unambiguous || self.conventions.has_named_clients;
+            self.shape != RecordShape::Unambiguous || self.options.has_named_clients;
         allows_named_clients
             && event.kind == Kind::Invoke
-            && is_client(event, self.model(), &self.conventions.not_clients)
+            && is_client(event, self.model(), &self.options.not_clients)
     }
 
     /// Sets aside the answer of a write or a removal. If the update is conditional, returns the
@@ -672,8 +665,8 @@ impl<'a> Interpreter<'a> {
         self.outcomes.knows_failed_cas = self.options.failed_cas != FailedCas::Detect;
         self.outcomes.may_be_in_transaction = self.extras.transaction.is_some()
             || matches!(self.model(), Some(Model::Txn | Model::Own));
-        self.outcomes.starts_filled = self.conventions.starts_filled
-            || !matches!(self.header.initial, None | Some(Value::Null));
+        self.outcomes.starts_filled =
+            self.options.starts_filled || !matches!(self.header.initial, None | Some(Value::Null));
         self.outcomes.is_native_format = self.shape == RecordShape::Unambiguous;
     }
 
@@ -717,7 +710,7 @@ impl<'a> Interpreter<'a> {
         if is_whole_operation && let (Some(call), Some(end)) = (&mut pair.call, &mut pair.end) {
             call.event.extra = end.event.extra.take();
         }
-        if is_whole_operation || self.conventions.drops_extras {
+        if is_whole_operation || self.options.drops_extras {
             pair.events_mut()
                 .for_each(|event| self.extras.drop_unneeded(event));
         } else if self.shape == RecordShape::Events {
@@ -728,7 +721,7 @@ impl<'a> Interpreter<'a> {
     /// Fails unless the memory limit leaves room for `bytes` more for each operation.
     pub(super) fn check_memory_limit(&self, bytes: u64) -> Result<(), ReadError> {
         let more = bytes * u64::from(self.packed.len());
-        let limit = self.conventions.memory_limit.unwrap_or(u64::MAX);
+        let limit = self.options.memory_limit.unwrap_or(u64::MAX);
         // The limit is at least 4 MiB, so that a short file can always be read.
         match self.packed.bytes() {
             Some(taken) if taken + more <= limit.max(1 << 22) => Ok(()),

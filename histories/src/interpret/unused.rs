@@ -55,7 +55,7 @@ impl Interpreter<'_> {
             rules: &events.rules,
             packed: &events.packed,
             ledger: &mut self.ledger,
-            clock_error: self.conventions.clock_error,
+            clock_error: self.options.clock_error_nanos(),
             starts_filled: self.outcomes.starts_filled,
             has_answers: self.statistics.has_answers,
             clauses: Clauses {
@@ -83,7 +83,7 @@ impl Interpreter<'_> {
 
     /// Changes the model to a register with compare-and-set. Fails if the user chose the model.
     fn upgrade_to_cas_register(&mut self) -> Result<(), ReadError> {
-        if self.conventions.model.is_some() {
+        if self.options.model.is_some() {
             return Err(cannot_obey(
                 "these writes have a condition or tell the value that they replaced, and a \
                  register has no such writes; give --model cas-register",
@@ -124,7 +124,7 @@ impl Interpreter<'_> {
     /// The extra fields to remove from events once the conditions and answers of updates have been
     /// read. Other extra fields stay as recorded, if the file's extra fields are kept.
     pub(super) fn inference_only_fields(&self) -> Vec<Arc<str>> {
-        let drops_all = self.shape == RecordShape::Operations || self.conventions.drops_extras;
+        let drops_all = self.shape == RecordShape::Operations || self.options.drops_extras;
         let is_read = |name: &str| self.ledger.account.reading.clause_of(name).is_some();
         let fields = self.extras.usages().filter(|(name, usage)| {
             usage.is_needed_for_inference()

@@ -5,27 +5,27 @@ use std::borrow::Cow;
 use testimony_core::place::excerpt;
 use testimony_core::{Place, ReadError, ReadProblem};
 
-use crate::decode::encoding::{self, DETECTION_BYTES};
-use crate::interpret::Conventions;
 use crate::parse::{jepsen, porcupine, records, sessions};
-use crate::reading::options::Format;
+use crate::reading::options::{Format, ReadOptions};
 
-/// A file's bytes without a byte order mark and leading white space.
-pub(crate) fn content(bytes: &[u8]) -> &[u8] {
-    let plain = bytes.strip_prefix(encoding::BYTE_ORDER_MARK);
-    plain.unwrap_or(bytes).trim_ascii_start()
-}
+/// How many bytes tell the format of a file.
+pub(crate) const DETECTION_BYTES: usize = 4096;
 
-/// The format that the content of a file has the look of, if it looks like any.
-pub(crate) fn detect(bytes: &[u8], conventions: &Conventions) -> Option<Format> {
+/// The format that the options name, or else the one that a decoded file has the look of, if it
+/// looks like any.
+pub(crate) fn format_of(bytes: &[u8], options: &ReadOptions) -> Option<Format> {
+    if let Some(format) = options.format.or_else(|| sessions::detect_binary(bytes)) {
+        return Some(format);
+    }
+
     // If nothing is known behind the comments, one of them may be the heading of a table.
-    if content(bytes).starts_with(b"#")
+    if bytes.trim_ascii_start().starts_with(b"#")
         && let rest @ [_, ..] = behind_comments(bytes)
-        && let Some(format) = detect_from_start(rest, conventions)
+        && let Some(format) = detect_from_start(rest, options)
     {
         return Some(format);
     }
-    detect_from_start(bytes, conventions)
+    detect_from_start(bytes, options)
 }
 
 /// Whether a line is a comment, and no tag or set of EDN.
@@ -35,8 +35,8 @@ pub(crate) fn is_comment(line: &str) -> bool {
 }
 
 fn behind_comments(bytes: &[u8]) -> &[u8] {
-    let mut rest = content(bytes);
-    while let Some(end) = memchr::memchr(b'\n', rest)
+    let mut rest = bytes.trim_ascii_start();
+    while let Some(end) = memchr::memchr2(b'\n', b'\r', rest)
         && is_comment(&String::from_utf8_lossy(&rest[..end]))
     {
         rest = rest[end..].trim_ascii_start();
@@ -45,11 +45,8 @@ fn behind_comments(bytes: &[u8]) -> &[u8] {
 }
 
 /// Guesses the format of a file from its first bytes. `None` if it looks like no history.
-fn detect_from_start(file: &[u8], conventions: &Conventions) -> Option<Format> {
-    if let Some(format) = sessions::detect_binary(file) {
-        return Some(format);
-    }
-    let bytes = content(file);
+fn detect_from_start(file: &[u8], options: &ReadOptions) -> Option<Format> {
+    let bytes = file.trim_ascii_start();
     let start = String::from_utf8_lossy(&bytes[..bytes.len().min(DETECTION_BYTES)]);
     if let Some(format) = sessions::detect(&start) {
         return Some(format);
@@ -58,12 +55,14 @@ fn detect_from_start(file: &[u8], conventions: &Conventions) -> Option<Format> {
     let first_line = start.lines().next().unwrap_or("");
     match bytes {
         [] => Some(Format::JsonLines),
+        // No text format has a zero byte there. The error names the option for UTF-16.
+        [_, 0, ..] => None,
         [b'{', ..] => Some(detect_after_brace(bytes, &start, first_line)),
         [b'[', ..] => Some(detect_after_square_bracket(bytes, &start)),
         // These begin a list, a comment and a tag in EDN.
         [b'(' | b';', ..] => Some(Format::Edn),
         [b'#', next, ..] if !next.is_ascii_whitespace() => Some(Format::Edn),
-        _ => detect_lines(bytes, &start, first_line, conventions),
+        _ => detect_lines(bytes, &start, first_line, options),
     }
 }
 
@@ -99,12 +98,7 @@ fn skip_opening_brackets(text: &str) -> &str {
 }
 
 /// The format of a file that is neither JSON nor EDN. `line` is the first line of its `start`.
-fn detect_lines(
-    bytes: &[u8],
-    start: &str,
-    line: &str,
-    conventions: &Conventions,
-) -> Option<Format> {
+fn detect_lines(bytes: &[u8], start: &str, line: &str, options: &ReadOptions) -> Option<Format> {
     let begins_with_capital = bytes.first().is_some_and(u8::is_ascii_uppercase);
     if jepsen::is_event(line) {
         Some(Format::JepsenText)
@@ -112,7 +106,7 @@ fn detect_lines(
         Some(Format::JepsenLog)
     } else if begins_with_capital && line.contains("jepsen.") && is_porcupine_log(bytes) {
         Some(Format::PorcupineLog)
-    } else if records::has_columns(start, conventions) {
+    } else if records::has_columns(start, options) {
         Some(Format::Table)
     } else if is_log(bytes) {
         Some(Format::JepsenLog)
@@ -170,10 +164,12 @@ pub(crate) fn unknown_format_error(bytes: &[u8]) -> ReadError {
         [b'J', b'E', b'P', b'S', b'E', b'N', ..] => {
             "Jepsen's test.jepsen (history.edn stands beside it)"
         }
-        _ if bytes[..bytes.len().min(DETECTION_BYTES)].contains(&0) => "binary data",
+        _ if bytes[..bytes.len().min(DETECTION_BYTES)].contains(&0) => {
+            "binary data (UTF-16 without a byte order mark needs --encoding utf-16le or utf-16be)"
+        }
         _ => "",
     };
-    let start = content(bytes);
+    let start = bytes.trim_ascii_start();
     let problem = match found {
         "" if start.starts_with(b"<") => ReadProblem::ForeignText("a page of HTML or XML".into()),
         "" => {

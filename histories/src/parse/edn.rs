@@ -3,7 +3,7 @@
 //! A file is a sequence of maps, bare or in a vector or list, tagged or not. The order of the maps
 //! is the order of events; times are for display, since Jepsen's do go backwards.
 //!
-//! The [conventions](crate::conventions) interpret the parts of an event: which value is a key,
+//! The module `interpret` says what the parts of an event mean: which value is a key,
 //! which an answer, and what a failed compare-and-set says.
 //!
 //! A type that JSON lacks becomes a string, exactly as it is written: keywords with their colon,
@@ -25,8 +25,6 @@ pub(crate) use events::{error_value, parse_function, parse_process};
 pub(crate) use reader::{event_of_line, first_operation, forms, native_header, read};
 pub(crate) use syntax::{Form, FormKind, SyntaxError};
 pub(crate) use writer::write;
-
-pub use crate::reading::outcomes::{MISMATCHES, NAMES_THE_VALUE};
 
 /// The comment prefix of the header in our own EDN.
 const HEADER: &str = ";; testimony ";

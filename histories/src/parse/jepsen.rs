@@ -7,7 +7,7 @@
 use testimony_core::place::{excerpt, ordinal};
 use testimony_core::{Columns, Event, Kind, Place, ReadError, ReadProblem, Value, Warning};
 
-use crate::decode::encoding::{TextLine, lines};
+use crate::decode::lines::{TextLine, lines};
 use crate::interpret::Interpreter;
 use crate::interpret::packed::LocatedEvent;
 use crate::parse::detection::is_comment;

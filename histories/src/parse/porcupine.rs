@@ -17,12 +17,7 @@ use crate::reading::recording_builder::RecordingBuilder;
 
 /// Parses a log of operations on a compare-and-set register, with lines such as
 /// `INFO  jepsen.util - 3 :invoke :write 2`. Other lines are skipped with a warning. O(n).
-pub(crate) fn read_log(bytes: &[u8], options: &ReadOptions) -> Result<Recording, ReadError> {
-    let text = std::str::from_utf8(bytes).map_err(|error| ReadError {
-        place: Place::of(bytes, error.valid_up_to()),
-        problem: ReadProblem::NotUtf8,
-    })?;
-
+pub(crate) fn read_log(text: &str, options: &ReadOptions) -> Result<Recording, ReadError> {
     let header = Header {
         model: Some(Model::CasRegister),
         ..Header::default()

@@ -1,19 +1,20 @@
 //! The formats of research checkers: sessions of transactions on registers, without times.
 
 mod awdit;
-mod cobra;
+pub(crate) mod cobra;
 mod collector;
 mod dbcop;
 mod plume;
 
 use testimony_core::{ReadError, Recording};
 
-use crate::decode::encoding::utf8;
+use crate::decode::lines::validated;
 use crate::reading::options::Format;
 
-pub use cobra::join_cobra_logs;
+/// How many bytes [`detect_binary`] needs.
+pub(crate) const BINARY_START_BYTES: u64 = 48;
 
-/// The binary format that a file begins like. Its zeros must not be taken for UTF-16.
+/// The binary format that a file begins like.
 pub(crate) fn detect_binary(bytes: &[u8]) -> Option<Format> {
     let dbcop = dbcop::is_bincode(bytes).then_some(Format::Dbcop);
     dbcop.or_else(|| cobra::is_log(bytes).then_some(Format::Cobra))
@@ -38,11 +39,11 @@ pub(crate) fn detect(start: &str) -> Option<Format> {
 /// Reads a file in one of these formats. O(n) in its length.
 pub(crate) fn read(format: Format, bytes: &[u8]) -> Result<Recording, ReadError> {
     let collector = match format {
-        Format::Plume => plume::read(utf8(bytes)?),
-        Format::Awdit => awdit::read(utf8(bytes)?),
+        Format::Plume => plume::read(validated(bytes)?),
+        Format::Awdit => awdit::read(validated(bytes)?),
         Format::Cobra => cobra::read(bytes),
         _ if dbcop::is_bincode(bytes) => dbcop::read_bincode(bytes),
-        _ => dbcop::read(utf8(bytes)?),
+        _ => dbcop::read(validated(bytes)?),
     };
     Ok(collector?.into_recording(format))
 }

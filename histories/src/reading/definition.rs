@@ -11,11 +11,10 @@ use crate::reading::outcomes::Meaning;
 /// How a file of a foreign format is read. A reader infers the entries that the user leaves out.
 ///
 /// ```
-/// use testimony_history::{Conventions, Entry, Reading, Value};
+/// use testimony_history::{Entry, Value};
 ///
 /// let entry = Entry::parse(&["operations", "ping"], &Value::str("skip"))?;
 /// assert_eq!(entry.to_string(), r#"operations.ping = "skip""#);
-/// let conventions = Conventions::new().reading(&Reading::from_iter([entry]));
 /// # Ok::<(), String>(())
 /// ```
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,8 +3,7 @@
 use std::fmt::Write as _;
 
 use testimony_history::{
-    Conventions, Event, FailedCas, Keyed, Kind, Model, Process, ReadOptions, Recording, Value,
-    Warning, read_by,
+    Event, FailedCas, Keyed, Kind, Model, Process, ReadOptions, Recording, Value, Warning,
 };
 
 /// EDN of events such as `0 invoke :write 1`, one a line; what follows `!` is its error.
@@ -57,25 +56,26 @@ fn described(event: &Event) -> String {
     text
 }
 
-fn read(
-    events: &str,
-    options: &ReadOptions,
-    conventions: &Conventions,
-) -> Result<Recording, String> {
-    read_by(edn(events).as_bytes(), options, conventions).map_err(|error| error.to_string())
+fn read(events: &str, options: &ReadOptions) -> Result<Recording, String> {
+    testimony_history::read(edn(events).as_bytes(), options).map_err(|error| error.to_string())
+}
+
+fn as_model(model: Model) -> ReadOptions {
+    ReadOptions {
+        model: Some(model),
+        ..ReadOptions::default()
+    }
 }
 
 /// How the events of a model are read, line by line.
 fn lines(model: Model, events: &str) -> Vec<String> {
-    let conventions = Conventions::new().model(model);
-    let recording = read(events, &ReadOptions::default(), &conventions);
+    let recording = read(events, &as_model(model));
     let recording = recording.unwrap_or_else(|error| panic!("{error}\n{events}"));
     recording.events.iter().map(described).collect()
 }
 
 fn refusal(model: Model, events: &str) -> String {
-    let conventions = Conventions::new().model(model);
-    let read = read(events, &ReadOptions::default(), &conventions);
+    let read = read(events, &as_model(model));
     read.map(|_| ()).expect_err(events)
 }
 
@@ -237,7 +237,7 @@ fn keys_are_decided_by_the_calls_of_the_whole_file() {
         keyed: Keyed::No,
         ..ReadOptions::default()
     };
-    let recording = read_by(edn(mixed).as_bytes(), &no, &Conventions::new()).unwrap();
+    let recording = read(mixed, &no).unwrap();
     assert!(recording.events.iter().all(|event| event.key.is_none()));
 }
 
@@ -257,10 +257,11 @@ fn clients_may_have_names() {
             "0 ok read value=1",
         ]
     );
-    let without = Conventions::new()
-        .model(Model::Register)
-        .not_client("writer");
-    let recording = read(named, &ReadOptions::default(), &without).unwrap();
+    let without = ReadOptions {
+        not_clients: vec!["writer".into()],
+        ..as_model(Model::Register)
+    };
+    let recording = read(named, &without).unwrap();
     assert_eq!(recording.events[0].process, Process::Named("writer".into()));
     let warned = |warning: &Warning| warning.to_string().contains("client-7 is p7");
     assert!(
@@ -293,7 +294,7 @@ fn a_failed_cas_says_what_was_typed() {
             failed_cas,
             ..ReadOptions::default()
         };
-        let recording = read(events, &options, &Conventions::new()).unwrap();
+        let recording = read(events, &options).unwrap();
         [recording.events[1].kind, recording.events[3].kind]
     };
     assert_eq!(kinds(FailedCas::Detect), [Kind::Fail, Kind::Ok]);

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use testimony_history::{Conventions, Model, Outcome, ReadOptions, Transactions, read, read_by};
+use testimony_history::{Model, Outcome, ReadOptions, Transactions, read};
 
 /// The files of a folder of the corpus, in order.
 fn files(folder: &str) -> Vec<PathBuf> {
@@ -40,12 +40,11 @@ fn every_history_with_a_verdict_is_read_and_paired() {
     for path in ["linearizable", "illegal"].into_iter().flat_map(files) {
         let bytes = std::fs::read(&path).unwrap();
         let model = model_of(&path);
-        let recording = read_by(
-            &bytes,
-            &ReadOptions::default(),
-            &Conventions::new().model(model),
-        )
-        .unwrap_or_else(|error| panic!("{path:?}: {error}"));
+        let options = ReadOptions {
+            model: Some(model),
+            ..ReadOptions::default()
+        };
+        let recording = read(&bytes, &options).unwrap_or_else(|error| panic!("{path:?}: {error}"));
         let told = recording.header.model.unwrap_or(model);
         assert_eq!(told, model, "{path:?}");
         let (history, _) = recording

@@ -1,14 +1,14 @@
 //! EDN of all shapes.
 
 use testimony_history::{
-    Answer, FailedCas, Format, Function, Keyed, Model, Order, Outcome, Process, ReadOptions,
-    RecordedHistory, Recording, Value, Warning, edn::MISMATCHES, read,
+    Answer, FailedCas, Format, Function, Keyed, MISMATCHES, Model, Order, Outcome, Process,
+    ReadOptions, RecordedHistory, Recording, Value, Warning, read,
 };
 
 use crate::{reads, refused};
 
-fn reads_with(text: &str, options: ReadOptions) -> Recording {
-    read(text.as_bytes(), &options).unwrap_or_else(|error| panic!("{error}"))
+fn reads_with(text: &str, options: &ReadOptions) -> Recording {
+    read(text.as_bytes(), options).unwrap_or_else(|error| panic!("{error}"))
 }
 
 fn history_of(recording: &Recording, model: Model) -> RecordedHistory {
@@ -32,7 +32,11 @@ fn maps_are_read_in_any_container() {
         format!("\n\n  {{ ; here\n:process 0 :f :read :type :invoke}}{ANSWER}"),
     ] {
         let recording = reads(&text);
-        assert_eq!(Format::detect(text.as_bytes()), Format::Edn, "{text}");
+        assert_eq!(
+            Format::detect(text.as_bytes(), &ReadOptions::default()),
+            Format::Edn,
+            "{text}"
+        );
         assert_eq!(recording.events.len(), 2, "{text}");
         assert_eq!(recording.events[1].value, Some(Value::Int(7)), "{text}");
         let (history, _) = recording.history(Model::Register).unwrap();
@@ -182,7 +186,10 @@ fn malformed_edn_is_refused_with_its_place() {
         let start: String = text.chars().take(60).collect();
         assert!(message.starts_with(expected), "{start}\n{message}");
     }
-    assert_eq!(refused(b"{:process \xff"), "line 1, column 11: not UTF-8");
+    assert_eq!(
+        refused(b"{:process \xff"),
+        "line 1, column 11: invalid text in the file's encoding, which is UTF-8 by default"
+    );
 }
 
 #[test]
@@ -196,7 +203,7 @@ fn a_failed_cas_only_says_that_it_did_not_happen() {
             failed_cas,
             ..ReadOptions::default()
         };
-        let recording = reads_with(&text.replace("ERROR", error), options);
+        let recording = reads_with(&text.replace("ERROR", error), &options);
         let history = history_of(&recording, Model::CasRegister);
         let outcomes = history.operations().iter().map(|op| op.outcome.clone());
         (
@@ -288,7 +295,7 @@ fn keyed_values_are_told_from_pairs() {
         ..ReadOptions::default()
     };
     assert!(
-        reads_with(keyed, no)
+        reads_with(keyed, &no)
             .events
             .iter()
             .all(|event| event.key.is_none())
@@ -449,7 +456,10 @@ fn maps_of_porcupine_start_as_the_empty_string() {
                 {:process 1, :type :invoke, :f :get, :key \"7\", :value nil}\n";
     let read = |last: &str| reads(&format!("{text}{last}"));
     let recording = read("{:process 1, :type :ok, :f :get, :key \"7\", :value \"\"}\n");
-    assert_eq!(Format::detect(text.as_bytes()), Format::PorcupineKv);
+    assert_eq!(
+        Format::detect(text.as_bytes(), &ReadOptions::default()),
+        Format::PorcupineKv
+    );
     assert_eq!(recording.header.model, Some(Model::Kv));
     assert_eq!(recording.header.initial, Some(Value::str("")));
     assert_eq!(recording.warnings, [Warning::StartsAsEmptyString]);

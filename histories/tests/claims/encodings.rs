@@ -1,7 +1,8 @@
 //! A file means the same however it was saved.
 
 use testimony_history::{
-    CompactOptions, Format, Model, ReadOptions, Recording, Warning, read, read_compact,
+    Encoding, EventReader, Format, Model, ReadOptions, ReadProblem, Recording, Warning, read,
+    read_compact,
 };
 
 use crate::oddities;
@@ -24,6 +25,19 @@ fn reads(bytes: &[u8]) -> Recording {
     read(bytes, &ReadOptions::default()).unwrap_or_else(|error| panic!("{error}"))
 }
 
+fn named(label: &str) -> ReadOptions {
+    ReadOptions {
+        encoding: Encoding::for_label(label.as_bytes()),
+        ..ReadOptions::default()
+    }
+}
+
+fn in_windows_1252(text: &str) -> Vec<u8> {
+    text.chars()
+        .map(|letter| u8::try_from(letter).expect("it is in Latin-1"))
+        .collect()
+}
+
 fn wide(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(bytes).collect()
 }
@@ -32,8 +46,6 @@ fn wide(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
 fn saved(text: &str) -> Vec<Vec<u8>> {
     vec![
         [b"\xef\xbb\xbf", text.as_bytes()].concat(),
-        wide(text, u16::to_le_bytes),
-        wide(text, u16::to_be_bytes),
         wide(&format!("\u{feff}{text}"), u16::to_le_bytes),
         wide(&format!("\u{feff}{text}"), u16::to_be_bytes),
         wide(
@@ -41,7 +53,6 @@ fn saved(text: &str) -> Vec<Vec<u8>> {
             u16::to_le_bytes,
         ),
         text.replace('\n', "\r\n").into_bytes(),
-        text.replace('\n', "\r").into_bytes(),
         text.replace('\n', "\n\n \n").into_bytes(),
         format!("\n\n{text}\n\n").into_bytes(),
     ]
@@ -62,9 +73,9 @@ fn events_are_the_same_in_every_encoding() {
                 String::from_utf8_lossy(&bytes)
             );
             assert_eq!(oddities(&other), oddities(&clean));
-            let options = CompactOptions {
+            let options = ReadOptions {
                 model: Some(Model::Register),
-                ..CompactOptions::default()
+                ..ReadOptions::default()
             };
             let columns = read_compact(|| Ok(&bytes[..]), &options).unwrap();
             assert_eq!(columns.completed, 1);
@@ -73,15 +84,117 @@ fn events_are_the_same_in_every_encoding() {
 }
 
 #[test]
-fn a_windows_code_page_is_read_with_a_warning() {
-    for text in &FILES[1..] {
+fn a_file_without_a_mark_is_read_in_the_named_encoding() {
+    for text in FILES {
         let clean = reads(text.as_bytes());
-        let bytes: Vec<u8> = text.chars().map(|letter| letter as u8).collect();
-        let other = reads(&bytes);
-        assert_eq!(other.events, clean.events);
-        let warns = |warning: &Warning| matches!(warning, Warning::CodePage { .. });
-        assert!(other.warnings.iter().any(warns), "{text}");
+        for (label, bytes) in [
+            ("windows-1252", in_windows_1252(text)),
+            ("utf-16le", wide(text, u16::to_le_bytes)),
+            ("utf-16be", wide(text, u16::to_be_bytes)),
+        ] {
+            let other = read(&bytes, &named(label)).unwrap();
+            assert_eq!(other.events, clean.events, "{label}: {text}");
+            assert_eq!(other.warnings, clean.warnings, "{label}: {text}");
+            let options = ReadOptions {
+                model: Some(Model::Register),
+                ..named(label)
+            };
+            let columns = read_compact(|| Ok(&bytes[..]), &options).unwrap();
+            assert_eq!(
+                columns.history.expand(),
+                clean.history(Model::Register).unwrap().0
+            );
+
+            let error = read(&bytes, &ReadOptions::default()).unwrap_err();
+            let told = format!("{error} {:?}", error.hint());
+            assert!(told.contains("--encoding"), "{label}: {told}");
+        }
     }
+}
+
+#[test]
+fn invalid_text_is_refused_with_its_line_in_every_encoding() {
+    for text in FILES {
+        let line = text.lines().position(|line| line.contains('é')).unwrap() + 1;
+        let with_half_a_pair = text.encode_utf16().flat_map(|unit| {
+            let unit = if unit == 0xe9 { 0xd800 } else { unit };
+            u16::to_le_bytes(unit)
+        });
+        for (label, bytes) in [
+            ("utf-8", in_windows_1252(text)),
+            ("shift_jis", in_windows_1252(text)),
+            ("utf-16le", with_half_a_pair.collect()),
+        ] {
+            let error = read(&bytes, &named(label)).unwrap_err();
+            assert_eq!(error.problem, ReadProblem::InvalidText, "{label}: {text}");
+            assert_eq!(error.place.line as usize, line, "{label}: {text}");
+            let in_columns = read_compact(|| Ok(&bytes[..]), &named(label)).unwrap_err();
+            assert_eq!(in_columns.to_string(), error.to_string());
+        }
+    }
+}
+
+#[test]
+fn a_last_line_that_is_torn_within_a_character_is_dropped_with_a_warning() {
+    for text in FILES {
+        let whole = reads(text.as_bytes());
+        let longer = format!("\u{feff}{text}{{\"value\":\"😀");
+        for bytes in [wide(&longer, u16::to_le_bytes), longer.into_bytes()] {
+            for missing in 1..=3 {
+                let torn = reads(&bytes[..bytes.len() - missing]);
+                assert_eq!(torn.events, whole.events);
+                let line = u32::try_from(text.lines().count() + 1).unwrap();
+                assert!(
+                    torn.warnings.contains(&Warning::TornLastLine { line }),
+                    "{text}"
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_growing_file_is_decoded_wherever_its_pieces_end() {
+    let mut reader = EventReader::default();
+    let mut events = Vec::new();
+    for byte in wide(&format!("\u{feff}{}", FILES[0]), u16::to_le_bytes) {
+        reader.feed(&[byte]);
+        events.extend(reader.next_event().unwrap().map(|placed| placed.event));
+    }
+    assert_eq!(events, reads(FILES[0].as_bytes()).events);
+}
+
+#[test]
+fn a_table_whose_lines_end_with_cr_has_the_same_events_on_the_same_lines() {
+    let text = "# a title\nclient,op,value,start,end,ok\n0,write,é,1,2,true\n\n# a remark\n\
+                1,read,\"é\",3,4,true\n";
+    let clean = reads(text.as_bytes());
+    let returns = text.replace('\n', "\r");
+    let other = reads(returns.as_bytes());
+    assert_eq!(other.events, clean.events);
+    assert_eq!(other.lines, clean.lines);
+    assert_eq!(other.warnings, clean.warnings);
+
+    let error = read(&in_windows_1252(&returns), &ReadOptions::default()).unwrap_err();
+    assert_eq!(error.place.line, 3);
+}
+
+#[test]
+fn other_files_whose_lines_end_with_cr_are_read_whole_or_refused() {
+    let with_comment = FILES[1].replacen('\n', " ; a remark\n", 1);
+    for text in FILES.into_iter().chain([&*with_comment]) {
+        let returns = text.replace('\n', "\r");
+        if let Ok(other) = read(returns.as_bytes(), &ReadOptions::default()) {
+            assert_eq!(other.events, reads(text.as_bytes()).events, "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_binary_format_is_not_decoded() {
+    let mut bytes = [0; 48];
+    bytes[..2].copy_from_slice(b"\xff\xfe");
+    assert_eq!(Format::detect(&bytes, &named("utf-16be")), Format::Dbcop);
 }
 
 #[test]
@@ -113,7 +226,11 @@ fn the_format_of_an_encoded_file_is_seen() {
         Format::Table,
     ]) {
         for bytes in saved(text) {
-            assert_eq!(Format::detect(&bytes), format, "{text}");
+            assert_eq!(
+                Format::detect(&bytes, &ReadOptions::default()),
+                format,
+                "{text}"
+            );
         }
     }
 }

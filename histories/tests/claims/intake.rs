@@ -4,8 +4,8 @@
 use proptest::collection::vec;
 use proptest::prelude::*;
 use testimony_history::{
-    CompactError, CompactOptions, CompactRecording, Event, Format, Header, Model, ModelFrom, Order,
-    Process, ReadOptions, RecordedHistory, Recording, Warning, read, read_compact, write,
+    CompactError, CompactRecording, Event, Format, Header, Model, ModelFrom, Order, Process,
+    ReadOptions, RecordedHistory, Recording, Warning, read, read_compact, write,
 };
 
 use crate::generate;
@@ -25,8 +25,8 @@ struct Facts {
     completed: u64,
 }
 
-fn event_by_event(bytes: &[u8], options: &CompactOptions) -> Known {
-    let recording = read(bytes, &options.read).map_err(|error| error.to_string())?;
+fn event_by_event(bytes: &[u8], options: &ReadOptions) -> Known {
+    let recording = read(bytes, options).map_err(|error| error.to_string())?;
     let (model, model_from) = match (options.model, recording.header.model) {
         (Some(model), _) => (model, ModelFrom::Options),
         (None, Some(model)) => (model, ModelFrom::Header),
@@ -88,7 +88,7 @@ fn suggested(events: &[Event]) -> Option<Model> {
     }
 }
 
-fn in_columns(bytes: &[u8], options: &CompactOptions) -> Known {
+fn in_columns(bytes: &[u8], options: &ReadOptions) -> Known {
     match read_compact(|| Ok(bytes), options) {
         Ok(CompactRecording {
             header,
@@ -98,6 +98,7 @@ fn in_columns(bytes: &[u8], options: &CompactOptions) -> Known {
             events,
             completed,
             warnings,
+            ..
         }) => Ok(Facts {
             header,
             model: history.model(),
@@ -116,13 +117,10 @@ fn in_columns(bytes: &[u8], options: &CompactOptions) -> Known {
 /// Reads in both ways, in blocks of several sizes and on several threads.
 fn assert_readers_agree(bytes: &[u8], models: &[Option<Model>]) {
     for &model in models {
-        let mut options = CompactOptions {
+        let mut options = ReadOptions {
             model,
-            read: ReadOptions {
-                format: Some(Format::JsonLines),
-                ..ReadOptions::default()
-            },
-            ..CompactOptions::default()
+            format: Some(Format::JsonLines),
+            ..ReadOptions::default()
         };
         let expected = event_by_event(bytes, &options);
         for (block, threads) in [(1, 1), (7, 3), (64, 2), (4096, 1)] {
@@ -462,7 +460,7 @@ fn the_corpus_in_every_format() {
     for folder in std::fs::read_dir(folder).unwrap() {
         for file in std::fs::read_dir(folder.unwrap().path()).unwrap() {
             let bytes = std::fs::read(file.unwrap().path()).unwrap();
-            let mut options = CompactOptions::default();
+            let mut options = ReadOptions::default();
             let expected = event_by_event(&bytes, &options);
             for (block, threads) in [(1 << 20, 1), (100, 2)] {
                 options.block = block;
@@ -485,9 +483,9 @@ fn functions_called_late_may_suggest_another_model() {
         ));
     }
     assert_readers_agree(text.as_bytes(), &[None]);
-    let options = CompactOptions {
+    let options = ReadOptions {
         block: 10,
-        ..CompactOptions::default()
+        ..ReadOptions::default()
     };
     let recording = read_compact(|| Ok(text.as_bytes()), &options).unwrap();
     assert_eq!(recording.history.model(), Model::CasRegister);
@@ -512,10 +510,10 @@ fn an_error_of_the_source_is_told() {
     use std::io::Read as _;
     for threads in [1, 2] {
         for block in [10, 1 << 20] {
-            let options = CompactOptions {
+            let options = ReadOptions {
                 threads,
                 block,
-                ..CompactOptions::default()
+                ..ReadOptions::default()
             };
             let error = read_compact(|| Ok(SMALL.as_bytes().chain(Broken)), &options).unwrap_err();
             assert!(matches!(error, CompactError::Io(_)), "{error}");

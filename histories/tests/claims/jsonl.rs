@@ -98,7 +98,9 @@ fn the_version_counts_however_it_is_written() {
     assert_eq!(reads(&numbers).events, reads(README).events);
 }
 
-/// Our files are UTF-8, so an invalid byte is damage and must not become a value.
+const INVALID_TEXT: &str = "invalid text in the file's encoding, which is UTF-8 by default";
+
+/// An invalid byte must not become a value.
 #[test]
 fn a_byte_that_is_no_utf_8_is_refused_with_what_to_do() {
     let error = read(
@@ -106,8 +108,11 @@ fn a_byte_that_is_no_utf_8_is_refused_with_what_to_do() {
         &ReadOptions::default(),
     )
     .unwrap_err();
-    assert_eq!(error.to_string(), "line 1, column 23: not UTF-8");
-    assert!(error.hint().unwrap().contains("iconv -f WINDOWS-1252"));
+    assert_eq!(
+        error.to_string(),
+        format!("line 1, column 23: {INVALID_TEXT}")
+    );
+    assert!(error.hint().unwrap().contains("--encoding LABEL"));
 }
 
 #[test]
@@ -270,9 +275,15 @@ fn bytes_that_are_no_utf_8_are_refused_with_their_place() {
     let mut bytes = jsonl(&[r#"{"process":0,"type":"ok","f":"read","value":"x"}"#]).into_bytes();
     let at = bytes.len() - 4;
     bytes[at] = 0xff;
-    assert_eq!(refused(&bytes), "line 2, column 46: not UTF-8");
+    assert_eq!(
+        refused(&bytes),
+        format!("line 2, column 46: {INVALID_TEXT}")
+    );
     bytes.truncate(bytes.len() - 1);
-    assert_eq!(refused(&bytes), "line 2, column 46: not UTF-8");
+    assert_eq!(
+        refused(&bytes),
+        format!("line 2, column 46: {INVALID_TEXT}")
+    );
 }
 
 #[test]

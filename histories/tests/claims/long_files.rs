@@ -2,18 +2,19 @@
 
 use proptest::prelude::*;
 use testimony_history::account::Concern;
-use testimony_history::intake::Intake;
 use testimony_history::{
-    CompactError, CompactOptions, Conventions, ReadOptions, ReadProblem, Transactions, read,
-    read_compact_by,
+    CompactError, CompactRecording, ReadOptions, ReadProblem, Transactions, read, read_compact,
 };
 
 #[test]
 fn reading_gives_up_at_its_memory_limit() {
     let rows = (0..50_000).map(|n| format!("write,{n},{n},{n}\n"));
     let text = "op,value,start,end\n".to_owned() + &rows.collect::<String>();
-    let limit = Conventions::new().memory_limit(5_000_000);
-    let read = read_compact_by(|| Ok(text.as_bytes()), &CompactOptions::default(), &limit);
+    let limit = ReadOptions {
+        memory_limit: Some(5_000_000),
+        ..ReadOptions::default()
+    };
+    let read = read_compact(|| Ok(text.as_bytes()), &limit);
     assert!(
         matches!(read, Err(CompactError::Read(error)) if error.problem == ReadProblem::OutOfMemory)
     );
@@ -98,19 +99,22 @@ const SHAPES: [(&str, &str, [&str; 5], &str); 6] = [
 
 /// The result of reading a text with this number of threads and block size, as a string.
 fn outcome(text: &str, threads: usize, block: usize) -> String {
-    let options = CompactOptions {
+    let options = ReadOptions {
         threads,
         block,
-        ..CompactOptions::default()
+        ..ReadOptions::default()
     };
-    match read_compact_by(|| Ok(text.as_bytes()), &options, &Conventions::new()) {
-        Ok(Intake {
-            recording, account, ..
-        }) => {
+    match read_compact(|| Ok(text.as_bytes()), &options) {
+        Ok(recording) => {
             let history = recording.history.expand();
             format!(
                 "{:?}",
-                (history, recording.nemesis, recording.warnings, account)
+                (
+                    history,
+                    recording.nemesis,
+                    recording.warnings,
+                    recording.account
+                )
             )
         }
         Err(error) => error.to_string(),
@@ -227,15 +231,14 @@ proptest! {
 }
 
 /// Reads transactions into their own columns, within a limit.
-fn in_columns(text: &str, memory: u64) -> Intake {
-    let options = CompactOptions {
+fn in_columns(text: &str, memory: u64) -> CompactRecording {
+    let options = ReadOptions {
         threads: 2,
-        ..CompactOptions::default()
+        takes_transactions: true,
+        memory_limit: Some(memory),
+        ..ReadOptions::default()
     };
-    let conventions = Conventions::new()
-        .transactions_in_columns()
-        .memory_limit(memory);
-    read_compact_by(|| Ok(text.as_bytes()), &options, &conventions).expect("a history")
+    read_compact(|| Ok(text.as_bytes()), &options).expect("a history")
 }
 
 #[test]
@@ -277,9 +280,9 @@ fn scanned_transactions_doubt_the_least_disagreement_of_times_and_lines() {
             .map(|n| transaction(n, 10 * n))
             .collect::<String>();
     let doubts = |text: &str| {
-        let intake = in_columns(text, u64::MAX);
-        assert!(intake.is_by_lines, "a comment does not stop the scanner");
-        let doubts = intake.account.unwrap().doubts;
+        let recording = in_columns(text, u64::MAX);
+        assert!(recording.is_by_lines, "a comment does not stop the scanner");
+        let doubts = recording.account.unwrap().doubts;
         Vec::from_iter(doubts.iter().map(|doubt| (doubt.concern, doubt.line)))
     };
     assert_eq!(doubts(&transaction(0, 0)), []);
@@ -292,7 +295,7 @@ fn scanned_transactions_doubt_the_least_disagreement_of_times_and_lines() {
 
 #[cfg(slow_tests)]
 mod slow {
-    use testimony_history::{Model, read_compact};
+    use testimony_history::Model;
 
     use super::*;
 
@@ -315,7 +318,7 @@ mod slow {
         })
     }
 
-    fn files() -> [String; 3] {
+    fn files() -> [String; 4] {
         let object = |n: u64, f: &str, v: &str| {
             let comma = if n == 0 { "" } else { "," };
             let client = n % 5;
@@ -341,6 +344,7 @@ mod slow {
         };
         [
             table(),
+            table().replace('\n', "\r"),
             file("{\"ops\":[", "],\"seed\":1}", object),
             file("[", "]", maps),
         ]
@@ -356,7 +360,7 @@ mod slow {
                 opened += 1;
                 Ok(text.as_bytes())
             };
-            let parts = read_compact(open, &CompactOptions::default()).unwrap();
+            let parts = read_compact(open, &ReadOptions::default()).unwrap();
             let (expected, _) = whole.history(Model::Register).unwrap();
             assert!(parts.history.expand() == expected);
             assert_eq!((parts.completed, opened), (OPERATIONS, 1));
@@ -364,15 +368,16 @@ mod slow {
     }
 
     #[test]
-    fn an_error_or_a_code_page_near_the_end_is_found_as_in_the_whole() {
+    fn an_error_or_invalid_text_near_the_end_is_found_as_in_the_whole() {
         for tail in [
             &b"0,read,k,1,soon,9,true\n"[..],
             b"0,read,\xe9,1,19000,19001,true\n",
             b"0,re\0\0",
+            b"0,read,\xc3",
         ] {
             let bytes = [table().as_bytes(), tail].concat();
             let whole = read(&bytes, &ReadOptions::default());
-            let parts = read_compact(|| Ok(&bytes[..]), &CompactOptions::default());
+            let parts = read_compact(|| Ok(&bytes[..]), &ReadOptions::default());
             assert_eq!(
                 parts
                     .map(|recording| recording.warnings)

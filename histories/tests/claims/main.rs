@@ -22,8 +22,8 @@ mod samples;
 mod table;
 
 use testimony_history::{
-    CompactOptions, EventReader, HistoryError, Model, OnlinePairing, ReadOptions, RecordedHistory,
-    Recording, Warning, read, read_compact,
+    EventReader, HistoryError, Model, OnlinePairing, ReadOptions, RecordedHistory, Recording,
+    Warning, read, read_compact,
 };
 
 /// Reads with default options, and panics with the error.
@@ -76,9 +76,9 @@ fn paired(model: Model, events: &[&str]) -> Result<RecordedHistory, String> {
     let whole = whole
         .map(|(history, _)| history)
         .map_err(|error| error.to_string());
-    let options = CompactOptions {
+    let options = ReadOptions {
         model: Some(model),
-        ..CompactOptions::default()
+        ..ReadOptions::default()
     };
     let columns = read_compact(|| Ok(text.as_bytes()), &options);
     let columns = columns.map(|recording| recording.history.expand());
@@ -89,7 +89,7 @@ fn paired(model: Model, events: &[&str]) -> Result<RecordedHistory, String> {
 }
 
 fn paired_as_written(model: Model, text: &str) -> Result<(), HistoryError> {
-    let mut reader = EventReader::new();
+    let mut reader = EventReader::default();
     reader.feed(text.as_bytes());
     let mut pairing = OnlinePairing::new(model);
     let mut out = Vec::new();

@@ -4,8 +4,7 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 use testimony_history::{
-    CompactOptions, Conventions, Entry, FailedCas, Format, Keyed, Model, ReadOptions, Value, read,
-    read_by, read_compact_by, write,
+    Entry, FailedCas, Format, Keyed, Model, ReadOptions, Value, read, read_compact, write,
 };
 
 /// Reads bytes in every way, and does with the result whatever can be done.
@@ -21,6 +20,7 @@ fn survives(bytes: &[u8]) {
                 keyed,
                 failed_cas,
                 sort_by_time,
+                ..ReadOptions::default()
             };
             match read(bytes, &options) {
                 Err(error) => assert!(error.place.line > 0 && error.place.column > 0, "{error}"),
@@ -216,11 +216,11 @@ proptest! {
 
     #[test]
     fn any_reading_is_obeyed_or_refused(entries in vec(entry(), 1..5)) {
-        let conventions = Conventions::new().reading(&entries.into_iter().collect());
+        let options = ReadOptions { reading: entries.into_iter().collect(), ..ReadOptions::default() };
         for text in FOREIGN {
             let open = || Ok(text.as_bytes());
-            let whole = read_by(text.as_bytes(), &ReadOptions::default(), &conventions);
-            let compact = read_compact_by(open, &CompactOptions::default(), &conventions);
+            let whole = read(text.as_bytes(), &options);
+            let compact = read_compact(open, &options);
             prop_assert!(whole.is_ok() || compact.is_err());
         }
     }

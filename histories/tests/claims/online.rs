@@ -16,7 +16,7 @@ fn in_pieces(
     bytes: &[u8],
     lengths: &[usize],
 ) -> Result<(Header, Vec<PlacedEvent>, Option<Warning>), ReadError> {
-    let mut reader = EventReader::new();
+    let mut reader = EventReader::default();
     let mut events = Vec::new();
     let mut rest = bytes;
     for length in lengths.iter().cycle() {

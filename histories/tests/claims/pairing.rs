@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use testimony_history::{
-    Answer, Call, CompactOptions, Event, Function, Kind, Model, Order, Outcome, Process,
+    Answer, Call, Event, Function, Kind, Model, Order, Outcome, Process, ReadOptions,
     RecordedHistory, Value, Warning, read_compact,
 };
 
@@ -254,9 +254,9 @@ fn calls_of_something_with_a_name_are_passed_over_with_a_warning() {
     let (history, warnings) = reads(&text).history(Model::Register).unwrap();
     assert!(history.operations().is_empty());
     assert_eq!(warnings, expected);
-    let options = CompactOptions {
+    let options = ReadOptions {
         model: Some(Model::Register),
-        ..CompactOptions::default()
+        ..ReadOptions::default()
     };
     let compact = read_compact(|| Ok(text.as_bytes()), &options).unwrap();
     assert_eq!(compact.warnings, expected);

@@ -5,14 +5,28 @@ use std::collections::BTreeMap;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use testimony_history::{
-    Conventions, Kind, Model, Process, ReadOptions, Recording, Value, Warning, read_by, write_csv,
+    Kind, Model, Process, ReadOptions, Recording, Value, Warning, read, write_csv,
 };
 
 use crate::{jsonl, oddities, reads, refused};
 
-fn reads_by(text: &str, conventions: &Conventions) -> Recording {
-    read_by(text.as_bytes(), &ReadOptions::default(), conventions)
-        .unwrap_or_else(|error| panic!("{error}"))
+fn reads_by(text: &str, options: &ReadOptions) -> Recording {
+    read(text.as_bytes(), options).unwrap_or_else(|error| panic!("{error}"))
+}
+
+fn with_clock_error(nanoseconds: u64) -> ReadOptions {
+    ReadOptions {
+        clock_error: Some(std::time::Duration::from_nanos(nanoseconds)),
+        ..ReadOptions::default()
+    }
+}
+
+fn with_columns(columns: &[(&str, &str)]) -> ReadOptions {
+    let mut options = ReadOptions::default();
+    for &(part, name) in columns {
+        options.columns.push((part.into(), name.into()));
+    }
+    options
 }
 
 /// Each event in a few words.
@@ -221,7 +235,7 @@ fn a_clock_error_widens_each_operation_at_both_ends() {
     let text = r#"{"client":0,"op":"put","value":1,"start_ms":10,"end_ms":20,"ok":true}
                   {"client":1,"op":"get","output":null,"start_ms":21,"end_ms":30,"ok":true}"#;
     let is_ordered = |error: u64| {
-        let recording = reads_by(text, &Conventions::new().clock_error(error));
+        let recording = reads_by(text, &with_clock_error(error));
         assert_eq!(recording.header.clock_error(), error);
         // Evidence shows the times as they were recorded.
         assert_eq!(recording.events, reads(text).events);
@@ -233,16 +247,10 @@ fn a_clock_error_widens_each_operation_at_both_ends() {
     };
     assert_eq!([0, 499_999, 500_000].map(is_ordered), [true, true, false]);
     let untold = text.replace("_ms", "");
-    let error = read_by(
-        untold.as_bytes(),
-        &ReadOptions::default(),
-        &Conventions::new().clock_error(1),
-    );
+    let error = read(untold.as_bytes(), &with_clock_error(1));
     let error = error.unwrap_err().to_string();
     assert!(error.contains("--columns start_ms=start"), "{error}");
-    let told = Conventions::new()
-        .column("start_ms", "start")
-        .column("end_ms", "end");
+    let told = with_columns(&[("start_ms", "start"), ("end_ms", "end")]);
     assert_eq!(reads_by(&untold, &told).events, reads(text).events);
 }
 
@@ -250,30 +258,22 @@ fn a_clock_error_widens_each_operation_at_both_ends() {
 fn a_person_can_name_the_columns() {
     let text = "t0,t1,who,what,read\n1,2,a,get,5\n";
     assert!(refused(text).contains("no column with a usual name for the operation and the start"));
-    let conventions = [
+    let columns = [
         ("start", "t0"),
         ("end", "t1"),
         ("client", "who"),
         ("f", "what"),
     ];
-    let conventions = conventions
-        .iter()
-        .fold(Conventions::new(), |conventions, (part, name)| {
-            conventions.column(part, name)
-        });
-    let recording = reads_by(text, &conventions.clone().column("result", "read"));
+    let with = |column| with_columns(&[&columns[..], &[column]].concat());
+    let recording = reads_by(text, &with(("result", "read")));
     assert_eq!(recording.events[1].value, Some(Value::from(5)));
-    let refused = |conventions: Conventions| {
-        let read = read_by(text.as_bytes(), &ReadOptions::default(), &conventions);
-        read.unwrap_err().to_string()
+    let refused = |column| {
+        read(text.as_bytes(), &with(column))
+            .unwrap_err()
+            .to_string()
     };
-    assert!(
-        refused(conventions.clone().column("key", "k"))
-            .contains("no column or key has the name \"k\"")
-    );
-    assert!(
-        refused(conventions.column("colour", "who")).contains("no part of an operation is called")
-    );
+    assert!(refused(("key", "k")).contains("no column or key has the name \"k\""));
+    assert!(refused(("colour", "who")).contains("no part of an operation is called"));
 }
 
 #[test]
@@ -588,12 +588,10 @@ fn times_beyond_all_clocks_are_survived() {
     ];
     for (start, took) in huge.iter().flat_map(|start| huge.map(|took| (start, took))) {
         let text = format!("{{\"op\":\"get\",\"start\":{start},\"latency\":{took},\"output\":1}}");
-        let options = ReadOptions::default();
-        let wide = Conventions::new()
-            .column("start_s", "start")
-            .clock_error(u64::MAX);
-        for conventions in [Conventions::new(), wide] {
-            if let Ok(recording) = read_by(text.as_bytes(), &options, &conventions) {
+        let mut wide = with_clock_error(u64::MAX);
+        wide.columns.push(("start_s".into(), "start".into()));
+        for options in [ReadOptions::default(), wide] {
+            if let Ok(recording) = read(text.as_bytes(), &options) {
                 assert_eq!(recording.events.len(), 2);
             }
         }

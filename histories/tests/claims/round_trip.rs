@@ -20,7 +20,11 @@ fn read_back(text: &str) -> Recording {
 
 fn through(recording: &Recording, format: Format) -> Recording {
     let text = written(recording, format);
-    assert_eq!(Format::detect(text.as_bytes()), format, "{text}");
+    assert_eq!(
+        Format::detect(text.as_bytes(), &ReadOptions::default()),
+        format,
+        "{text}"
+    );
     read_back(&text)
 }
 

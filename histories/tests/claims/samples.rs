@@ -47,7 +47,7 @@ fn read_and_pair(folder: &Path) {
             .as_ref()
             .map_or("null".to_owned(), |initial| initial.to_string());
         assert_eq!(told, initial, "{file}");
-        let format = Format::detect(&bytes);
+        let format = Format::detect(&bytes, &ReadOptions::default());
         let expected = match file.split('/').next() {
             Some("porcupine-etcd") => Format::PorcupineLog,
             Some("porcupine-kv") => Format::PorcupineKv,

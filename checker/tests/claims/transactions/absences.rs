@@ -8,10 +8,9 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_checker::transactions::{Follower, Standing, check, oracle};
 use testimony_checker::{Budget, ConfirmedBy, Reason, StreamVerdict, Verdict};
-use testimony_history::intake::scan_transactions;
 use testimony_history::{
-    CompactOptions, Conventions, FirstValues, Format, Header, Kind, Level, Micro, Model,
-    Precedence, ReadOptions, Recording, Transactions, Value, Verb, read, read_by,
+    FirstValues, Format, Header, Kind, Level, Micro, Model, Precedence, ReadOptions, Recording,
+    Transactions, Value, Verb, read, scan_transactions,
 };
 
 use super::database::Workload;
@@ -205,10 +204,11 @@ fn the_scanner_reads_first_values_deletes_and_excerpts_as_the_general_reader_doe
             1 => text.replace(r#"["delete","#, r#"["w","#),
             _ => text,
         };
-        let options = CompactOptions::default();
-        let Some((history, _)) = scan_transactions(&mut text.as_bytes(), &options) else {
+        let options = ReadOptions::default();
+        let Some(columns) = scan_transactions(&mut text.as_bytes(), &options) else {
             continue;
         };
+        let history = columns.transactions.unwrap();
         let recording = read(text.as_bytes(), &ReadOptions::default()).unwrap();
         let expected = Transactions::of_recording(&recording).unwrap();
         assert_eq!(told(&history), told(&expected), "{text}");
@@ -288,8 +288,11 @@ fn an_excerpt_keeps_every_level_of_its_history() {
             ..whole.header
         };
         let text = text(&Recording::from_events(header, part), Format::JsonLines);
-        let told = Conventions::new().excerpt();
-        let part = read_by(text.as_bytes(), &ReadOptions::default(), &told).unwrap();
+        let told = ReadOptions {
+            is_excerpt: true,
+            ..ReadOptions::default()
+        };
+        let part = read(text.as_bytes(), &told).unwrap();
         let history = Transactions::of_recording(&part).unwrap();
         let levels = survey(&history).levels;
         // Read uncommitted does not judge a list whose reads disagree, and here they may agree.

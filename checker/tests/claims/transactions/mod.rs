@@ -15,10 +15,9 @@ use testimony_checker::transactions::{
     Assessment, Follower, Question, Standing, Survey, check, oracle,
 };
 use testimony_checker::{Budget, ConfirmedBy, Reason, StreamVerdict, Verdict, check_recorded};
-use testimony_history::intake::micros_of;
 use testimony_history::{
     Format, Header, Level, Model, Outcome, ReadOptions, RecordedHistory, Recording, Transaction,
-    Transactions, read, write,
+    Transactions, micros_of, read, write,
 };
 
 use database::Workload;

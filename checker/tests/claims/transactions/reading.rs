@@ -4,16 +4,17 @@ use std::io::Read;
 
 use testimony_checker::StreamVerdict;
 use testimony_checker::transactions::Follower;
-use testimony_history::intake::scan_transactions;
-use testimony_history::{CompactOptions, EventReader, Model, OnlinePairing, Transactions};
+use testimony_history::{
+    EventReader, Model, OnlinePairing, ReadOptions, Transactions, scan_transactions,
+};
 
 pub(crate) fn scanned(mut source: impl Read + Send, threads: usize) -> Transactions {
-    let options = CompactOptions {
+    let options = ReadOptions {
         threads,
-        ..CompactOptions::default()
+        ..ReadOptions::default()
     };
-    let (history, _) = scan_transactions(&mut source, &options).expect("the usual lines");
-    history
+    let recording = scan_transactions(&mut source, &options).expect("the usual lines");
+    recording.transactions.expect("they are scanned")
 }
 
 pub(crate) struct Followed {
@@ -24,7 +25,7 @@ pub(crate) struct Followed {
 
 /// Feeds JSON lines to a follower, event by event.
 pub(crate) fn followed(mut source: impl Read, mut follower: Follower) -> Followed {
-    let mut reader = EventReader::new();
+    let mut reader = EventReader::default();
     let mut pairing = OnlinePairing::new(Model::Txn);
     let mut block = vec![0; 1 << 16];
     let mut paired = Vec::new();

@@ -13,17 +13,16 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_history::account::Account;
-use testimony_history::format::read_accounted;
-use testimony_history::intake::Intake;
 use testimony_history::{
     Answer, Call, CompactHistory, CompactRecording, Entry, Event, Format, Header, Model, Operation,
-    Origin, Process, RecordedHistory, Recording, Value, Warning, spelled_alike,
+    Origin, Process, ReadOptions, RecordedHistory, Recording, Value, Warning, read, read_accounted,
+    spelled_alike,
 };
 
 use crate::files::keys;
 use crate::files::reading::examples::examples;
 use crate::files::reading::options::Reading;
-use crate::files::reading::{Beginning, ReadSettings, initial};
+use crate::files::reading::{Beginning, initial};
 use crate::files::source::{Source, cobra_logs, etcd_clients};
 use crate::shell::console;
 use crate::shell::failure::Failure;
@@ -73,7 +72,8 @@ pub(crate) struct HistoryFile {
     /// Whether each line is known to hold one event.
     has_one_event_per_line: bool,
     source: Source,
-    settings: ReadSettings,
+    /// What the reader was told, which follows from `reading`.
+    read_options: ReadOptions,
 }
 
 /// The user's options for reading a file, other than the model and the initial value.
@@ -159,7 +159,7 @@ impl HistoryFile {
     pub(crate) fn show_examples(&mut self) {
         self.recording
             .warnings
-            .extend(examples(&self.source, &self.account));
+            .extend(examples(&self.source, &self.read_options, &self.account));
     }
 
     /// Reads a history in JSON lines from `source`, such as the input of `--follow` or a
@@ -188,22 +188,21 @@ impl HistoryFile {
         options: &Reading,
         stopwatch: &Stopwatch,
     ) -> Result<Self, Failure> {
-        let sort_by_time = false;
-        let settings = ReadSettings::of(options, sort_by_time)?;
-        let Some(mut parsed) = reader::read(&name, &source, options, &settings)? else {
-            return Self::too_large(name, source, settings, options);
+        let read_options = options.read_options()?;
+        let Some(mut parsed) = reader::read(&name, &source, &read_options)? else {
+            return Self::too_large(name, source, read_options, options);
         };
-        let model_origin = parsed.recording.model_from;
+        let model_origin = parsed.model_from;
         let transactions = parsed.transactions.take();
-        let mut file = Self::from_parsed(name, source, settings, options, parsed)?;
+        let mut file = Self::from_parsed(name, source, read_options, options, parsed)?;
 
         file.choose_promise(options, model_origin)?;
         file.load_transactions(transactions, options)?;
         file.note_what_is_untested();
 
         // If no numbered process completed anything, the named processes must be the clients.
-        if file.completed == 0 && !options.has_named_clients && file.named_call().is_some() {
-            return file.read_otherwise(|options| options.has_named_clients = true);
+        if file.completed == 0 && !options.given.has_named_clients && file.named_call().is_some() {
+            return file.read_otherwise(|options| options.given.has_named_clients = true);
         }
 
         file.count_time_from_the_first_event();
@@ -215,39 +214,44 @@ impl HistoryFile {
     fn too_large(
         name: String,
         source: Source,
-        settings: ReadSettings,
+        read_options: ReadOptions,
         options: &Reading,
     ) -> Result<Self, Failure> {
-        let mut file = Self::from_parsed(name, source, settings, options, reader::empty_intake())?;
+        let mut file = Self::from_parsed(
+            name,
+            source,
+            read_options,
+            options,
+            reader::empty_recording(),
+        )?;
         file.is_too_large = true;
         Ok(file)
     }
 
     /// Builds a `HistoryFile` from a `parsed` log of database operations.
     ///
-    /// `options` are the user's choices for reading the file, and `settings` is the parser's
-    /// configuration that was derived from them.
+    /// `options` are the user's choices, and the parser's `read_options` follow from them.
     fn from_parsed(
         name: String,
         source: Source,
-        settings: ReadSettings,
+        read_options: ReadOptions,
         options: &Reading,
-        parsed: Intake,
+        mut parsed: CompactRecording,
     ) -> Result<Self, Failure> {
-        let contents = apply_overrides(parsed.recording, options);
+        apply_overrides(&mut parsed, options);
         let field_meanings = parsed.account.unwrap_or_default();
-        let initial = initial_value_if_present(&contents.header, options, &field_meanings)?;
+        let initial = initial_value_if_present(&parsed.header, options, &field_meanings)?;
         let format_can_state_initial_value = parsed.tells_initial;
 
         // Keep only the raw events of the fault injector (the nemesis), to save memory. Those of
         // clients are read again if a report needs them.
-        let (fault_lines, fault_events) = contents.nemesis.into_iter().unzip();
+        let (fault_lines, fault_events) = parsed.nemesis.into_iter().unzip();
 
         Ok(HistoryFile {
             // Remember where the file is and how it was parsed, so that it can be read again.
             name,
             source,
-            settings,
+            read_options,
             reading: options.clone(),
             account: field_meanings,
             has_one_event_per_line: parsed.is_by_lines,
@@ -255,19 +259,19 @@ impl HistoryFile {
             // Tell the checker what to assume. `initial` is the value that objects start with, and
             // `beginning` says how much is known about it.
             initial,
-            beginning: Beginning::of(options, &contents.header, format_can_state_initial_value),
+            beginning: Beginning::of(options, &parsed.header, format_can_state_initial_value),
             model_program: options.model_program.clone(),
             compares_text: options.as_text,
             is_ordered_by_timestamps: parsed.is_by_clocks,
 
             // The clients' operations go into `history`, and the rest into `recording`.
-            history: contents.history,
-            completed: contents.completed,
+            history: parsed.history,
+            completed: parsed.completed,
             recording: Recording {
-                header: contents.header,
+                header: parsed.header,
                 events: fault_events,
                 lines: fault_lines,
-                warnings: contents.warnings,
+                warnings: parsed.warnings,
                 ..Recording::default()
             },
 
@@ -308,7 +312,7 @@ impl HistoryFile {
 
     /// Whether the file is in EDN, the format of Jepsen's histories.
     pub(crate) fn is_edn(&self) -> bool {
-        matches!(self.source.format(&self.settings), Ok(Format::Edn))
+        matches!(self.source.format(&self.read_options), Ok(Format::Edn))
     }
 
     /// Reads the file again with options changed by `adjust`, and prints no warnings.
@@ -338,13 +342,17 @@ impl HistoryFile {
         others.filter_map(|path| path.to_str())
     }
 
+    pub(crate) fn read_options(&self) -> &ReadOptions {
+        &self.read_options
+    }
+
     pub(crate) fn source(&self) -> Source {
         self.source.clone()
     }
 
     /// Reads the events of another source with this file's options.
     pub(crate) fn read_alike(&self, name: &str, source: Source) -> Option<Unpaired> {
-        Unpaired::read(name.to_owned(), source, &self.settings).ok()
+        Unpaired::read(name.to_owned(), source, &self.read_options).ok()
     }
 
     /// A copy of this file with its operations replaced by `history`.
@@ -361,7 +369,7 @@ impl HistoryFile {
             account: self.account.clone(),
             reading: self.reading.clone(),
             source: self.source.clone(),
-            settings: self.settings.clone(),
+            read_options: self.read_options.clone(),
             ..*self
         }
     }
@@ -369,10 +377,11 @@ impl HistoryFile {
     /// Reads the file once, and returns a function from a clock error to the history under that
     /// error. `None` if the file cannot be read with a clock error.
     pub(crate) fn with_clock_errors(&self) -> Option<impl FnMut(u64) -> Option<RecordedHistory>> {
-        let mut reading = self.reading.clone();
-        reading.clock_error = Some(Duration::from_nanos(1));
-        let settings = ReadSettings::of(&reading, false).ok()?;
-        let mut recording = settings.read(&self.source.bytes().ok()?).ok()?;
+        let options = ReadOptions {
+            clock_error: Some(Duration::from_nanos(1)),
+            ..self.read_options.clone()
+        };
+        let mut recording = read(&self.source.bytes().ok()?, &options).ok()?;
         Some(move |error| {
             recording.header.set_clock_error(error);
             let (history, _) = recording.history(self.model()).ok()?;
@@ -474,7 +483,7 @@ impl HistoryFile {
         }
         let is_by_lines = self.has_one_event_per_line;
         self.source
-            .events(origins, &self.settings, is_by_lines)
+            .events(origins, &self.read_options, is_by_lines)
             .ok()
     }
 
@@ -499,14 +508,13 @@ impl HistoryFile {
 }
 
 /// Applies the options that change a parsed file: an extra header entry, and `--as-text`.
-fn apply_overrides(mut recording: CompactRecording, options: &Reading) -> CompactRecording {
+fn apply_overrides(recording: &mut CompactRecording, options: &Reading) {
     if let Some((key, value)) = &options.header_key {
         recording.header.set(key, value.clone());
     }
     if options.as_text {
-        recording.history = unify_numbers_and_texts(recording.history);
+        unify_numbers_and_texts(&mut recording.history);
     }
-    recording
 }
 
 /// The object's initial value. One that the file uses for "absent" means that it starts empty.
@@ -528,10 +536,9 @@ fn means_absent(value: &Value, account: &Account) -> bool {
 }
 
 /// Respells the values so that a number equals its text, such as 523 and `"523"`.
-fn unify_numbers_and_texts(history: CompactHistory) -> CompactHistory {
-    match spelled_alike(&history.expand()) {
-        Some(respelt) => CompactHistory::of(history.model(), &respelt),
-        None => history,
+fn unify_numbers_and_texts(history: &mut CompactHistory) {
+    if let Some(respelt) = spelled_alike(&history.expand()) {
+        *history = CompactHistory::of(history.model(), &respelt);
     }
 }
 
@@ -558,19 +565,22 @@ impl Unpaired {
     ) -> Result<Self, Failure> {
         let path = history_in(path);
         let name = path.display().to_string();
-        let settings = ReadSettings::of(reading, sort_by_time)?;
+        let read_options = ReadOptions {
+            sort_by_time,
+            ..reading.read_options()?
+        };
         let source = Source::load(&path).with_context(|| format!("{name} cannot be read"));
-        Unpaired::read(name, source.map_err(Failure::usage)?, &settings)
+        Unpaired::read(name, source.map_err(Failure::usage)?, &read_options)
     }
 
-    fn read(name: String, source: Source, settings: &ReadSettings) -> Result<Self, Failure> {
+    fn read(name: String, source: Source, read_options: &ReadOptions) -> Result<Self, Failure> {
         let bytes = source
             .bytes()
             .with_context(|| format!("{name} cannot be read"));
         let bytes = bytes.map_err(Failure::usage)?;
-        let read = read_accounted(&bytes, &settings.options, &settings.conventions);
+        let read = read_accounted(&bytes, read_options);
         let (recording, account) =
-            read.map_err(|error| hints::explained(&name, error.into(), &source, settings))?;
+            read.map_err(|error| hints::explained(&name, error.into(), &source, read_options))?;
         Ok(Unpaired {
             name,
             recording,

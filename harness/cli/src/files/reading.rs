@@ -1,4 +1,4 @@
-//! Converts the command-line options for reading a history into the reader's settings.
+//! Converts the command-line options for reading a history into those of the reader.
 
 pub(crate) mod examples;
 pub(crate) mod options;
@@ -6,47 +6,54 @@ pub(crate) mod toml_file;
 
 use anyhow::{Context, anyhow};
 use testimony_history::{
-    Conventions, Entry, Event, FailedCas, Format, Header, Keyed, Kind, Meaning, Model, Process,
-    Promise, ReadError, ReadOptions, Recording, Value, format, read_by,
+    Encoding, Entry, Event, FailedCas, Format, Header, Keyed, Kind, Meaning, Model, Process,
+    Promise, ReadOptions, Value,
 };
 
-use crate::files::reading::options::{FailedCas as FailedCasArgument, Reading, YesOrNo};
+use crate::files::reading::options::Reading;
 use crate::shell::failure::Failure;
 use crate::shell::limits;
 
-/// The user's options, converted for the history reader.
-#[derive(Clone, Debug)]
-pub(crate) struct ReadSettings {
-    pub(crate) options: ReadOptions,
-    pub(crate) conventions: Conventions,
-}
-
-impl ReadSettings {
-    pub(crate) fn of(reading: &Reading, sort_by_time: bool) -> Result<Self, Failure> {
-        Ok(ReadSettings {
-            options: options(reading, sort_by_time)?,
-            conventions: conventions(reading)?,
-        })
-    }
-
-    /// Whether an option changes the events, whatever the format.
-    pub(crate) fn rereads(&self) -> bool {
-        format::rereads(&self.options, &self.conventions)
-    }
-
-    /// Reads a whole file.
-    pub(crate) fn read(&self, bytes: &[u8]) -> Result<Recording, ReadError> {
-        read_by(bytes, &self.options, &self.conventions)
-    }
-}
-
 impl Reading {
+    /// The complete options for the reader.
+    pub(crate) fn read_options(&self) -> Result<ReadOptions, Failure> {
+        let mut options = self.given.clone();
+        options.threads = limits::cores();
+        options.model = self.model()?;
+        options.format = match self.format.as_deref() {
+            None => None,
+            // To elle-cli, `json` means a list of events, so the format is detected.
+            Some("json") if self.is_elle_cli || options.model == Some(Model::Txn) => None,
+            Some(word) => Some(format_named(word)?),
+        };
+
+        // The `set-full` of elle-cli knows no keys.
+        if options.keyed == Keyed::Detect
+            && self.is_elle_cli
+            && self.typed_promise() == Ok(Some(Promise::SetFull))
+        {
+            options.keyed = Keyed::No;
+        }
+
+        let typed = typed_entries(self).map_err(|problem| Failure::usage(anyhow!(problem)))?;
+        options.reading = self.entries.iter().cloned().chain(typed).collect();
+
+        // Initial values and `--as-text` are applied to operations, so only without them can
+        // transactions be read straight into columns.
+        options.starts_filled = !matches!(self.initial.as_deref(), None | Some("null" | UNKNOWN));
+        options.takes_transactions = !options.starts_filled
+            && !self.as_text
+            && self.initial_by_key.is_none()
+            && self.header_key.is_none();
+        Ok(options)
+    }
+
     /// Whether an event is the call of a process with a name, which may be meant as a client.
     pub(crate) fn is_named_call(&self, event: &Event) -> bool {
         let (Process::Named(name), Kind::Invoke) = (&event.process, event.kind) else {
             return false;
         };
-        &**name != "nemesis" && !self.not_client.iter().any(|other| **other == **name)
+        &**name != "nemesis" && !self.given.not_clients.contains(name)
     }
 
     /// The model that `--model` or `--model-program` selects.
@@ -73,7 +80,7 @@ impl Reading {
         for (flag, is_set) in [
             ("--allow-negative-balances", self.allow_negative_balances),
             ("--as-text", self.as_text),
-            ("--excerpt", self.excerpt),
+            ("--excerpt", self.given.is_excerpt),
             ("--all-succeeded", self.all_succeeded),
         ] {
             if is_set {
@@ -101,24 +108,27 @@ impl Reading {
         if let Some(format) = &self.format {
             words.push(long_option("format", format));
         }
-        match self.failed_cas {
-            FailedCasArgument::Detect => {}
-            FailedCasArgument::Silent => words.push(long_option("failed-cas", "silent")),
-            FailedCasArgument::Mismatch => words.push(long_option("failed-cas", "mismatch")),
+        if let Some(encoding) = self.given.encoding {
+            words.push(long_option("encoding", encoding.name()));
         }
-        match self.keyed {
-            None => {}
-            Some(YesOrNo::Yes) => words.push(long_option("keyed", "yes")),
-            Some(YesOrNo::No) => words.push(long_option("keyed", "no")),
+        match self.given.failed_cas {
+            FailedCas::Detect => {}
+            FailedCas::Silent => words.push(long_option("failed-cas", "silent")),
+            FailedCas::Mismatch => words.push(long_option("failed-cas", "mismatch")),
+        }
+        match self.given.keyed {
+            Keyed::Detect => {}
+            Keyed::Yes => words.push(long_option("keyed", "yes")),
+            Keyed::No => words.push(long_option("keyed", "no")),
         }
     }
 
     /// Appends the options that say what the names in the file mean.
     fn push_mapping_options(&self, words: &mut Vec<String>) {
-        for name in &self.not_client {
+        for name in &self.given.not_clients {
             words.push(long_option("not-client", name));
         }
-        for (part, name) in &self.columns {
+        for (part, name) in &self.given.columns {
             words.push(long_option("columns", &format!("{part}={name}")));
         }
         if let Some(path) = &self.reading_file {
@@ -137,7 +147,7 @@ impl Reading {
         if let Some(unit) = &self.time_unit {
             words.push(long_option("time-unit", unit));
         }
-        if let Some(error) = self.clock_error {
+        if let Some(error) = self.given.clock_error {
             let duration = humantime::format_duration(error).to_string();
             words.push(long_option("clock-error", &duration.replace(' ', "")));
         }
@@ -147,51 +157,6 @@ impl Reading {
 /// Formats `--name value`, with the value quoted for a shell.
 fn long_option(name: &str, value: &str) -> String {
     format!("--{name} {}", testimony_engine::quoted(value))
-}
-
-/// Translates the user's options for reading a history into the settings of the parser.
-fn conventions(reading: &Reading) -> Result<Conventions, Failure> {
-    let mut conventions = base_conventions(reading);
-    if reading.has_named_clients {
-        conventions = conventions.named_clients();
-    }
-    if reading.excerpt {
-        conventions = conventions.excerpt();
-    }
-    if let Some(model) = reading.model()? {
-        conventions = conventions.model(model);
-    }
-    for name in &reading.not_client {
-        conventions = conventions.not_client(name);
-    }
-    for (part, name) in &reading.columns {
-        conventions = conventions.column(part, name);
-    }
-    if let Some(error) = reading.clock_error {
-        conventions = conventions.clock_error(u64::try_from(error.as_nanos()).unwrap_or(u64::MAX));
-    }
-    if let Some(bytes) = reading.memory {
-        conventions = conventions.memory_limit(bytes);
-    }
-
-    let typed = typed_entries(reading).map_err(|problem| Failure::usage(anyhow!(problem)))?;
-    Ok(conventions.reading(&reading.entries.iter().cloned().chain(typed).collect()))
-}
-
-/// Sets the parser up for the initial value, and lets it read as fast as the options allow.
-fn base_conventions(reading: &Reading) -> Conventions {
-    let conventions = Conventions::new().threads(limits::cores());
-    let has_initial_value = !matches!(reading.initial.as_deref(), None | Some("null" | UNKNOWN));
-    if has_initial_value {
-        return conventions.starts_filled();
-    }
-
-    // Initial values and `--as-text` are applied to operations, so only without them can
-    // transactions be read straight into columns.
-    if reading.as_text || reading.initial_by_key.is_some() || reading.header_key.is_some() {
-        return conventions;
-    }
-    conventions.transactions_in_columns()
 }
 
 /// The entries of a reading that options of the command line stand for.
@@ -219,32 +184,13 @@ fn typed_entries(reading: &Reading) -> Result<Vec<Entry>, String> {
     Ok(entries)
 }
 
-fn options(reading: &Reading, sort_by_time: bool) -> Result<ReadOptions, Failure> {
-    let format = match reading.format.as_deref() {
-        None => None,
-        // To elle-cli, `json` means a list of events, so the format is detected.
-        Some("json") if reading.is_elle_cli || reading.model()? == Some(Model::Txn) => None,
-        Some(word) => Some(format_named(word)?),
-    };
-    let failed_cas = match reading.failed_cas {
-        FailedCasArgument::Detect => FailedCas::Detect,
-        FailedCasArgument::Silent => FailedCas::Silent,
-        FailedCasArgument::Mismatch => FailedCas::Mismatch,
-    };
-    let keyed = match reading.keyed {
-        // The `set-full` of elle-cli knows no keys.
-        None if reading.is_elle_cli && reading.typed_promise() == Ok(Some(Promise::SetFull)) => {
-            Keyed::No
-        }
-        None => Keyed::Detect,
-        Some(YesOrNo::Yes) => Keyed::Yes,
-        Some(YesOrNo::No) => Keyed::No,
-    };
-    Ok(ReadOptions {
-        format,
-        failed_cas,
-        keyed,
-        sort_by_time,
+/// The encoding with that label in the Encoding Standard of the web.
+pub(crate) fn encoding_named(label: &str) -> Result<&'static Encoding, String> {
+    Encoding::for_label_no_replacement(label.as_bytes()).ok_or_else(|| {
+        format!(
+            "no encoding is called {label:?}; there are windows-1252, utf-16le, shift_jis, gbk and \
+             the other labels of https://encoding.spec.whatwg.org/#names-and-labels"
+        )
     })
 }
 

@@ -8,12 +8,12 @@ use std::os::unix::fs::FileTypeExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use testimony_history::format::{join_cobra_logs, read_etcd_report, with_polled_messages};
-use testimony_history::intake::read_events;
-use testimony_history::{Event, Format, Order, Origin, ReadOptions, Recording, read};
+use testimony_history::{
+    Event, Format, Order, Origin, ReadOptions, Recording, decoded, join_cobra_logs, read,
+    read_etcd_report, read_events, with_polled_messages,
+};
 
 use crate::files::compression;
-use crate::files::reading::ReadSettings;
 
 /// How many bytes are read at a time.
 pub(crate) const CHUNK: usize = 1 << 16;
@@ -26,8 +26,12 @@ pub(crate) enum Source {
     Kept(Kept),
     /// A copy of what standard input gave while it was followed.
     Copied(DiskCopy),
-    /// The given number of lines from the start of another source, which may be growing.
-    Start(Box<Source>, u64),
+    /// The first `lines` of another source, which may be growing, and how that is decoded.
+    Start {
+        whole: Box<Source>,
+        lines: u64,
+        options: Box<ReadOptions>,
+    },
 }
 
 /// A compressed temporary file. Each clone has its own read position.
@@ -56,7 +60,7 @@ impl Read for DiskCopy {
     }
 }
 
-/// A reader that ends after `left` more lines.
+/// A reader of text that ends after `left` more lines.
 struct FirstLines<R> {
     whole: R,
     left: u64,
@@ -185,10 +189,33 @@ impl Source {
             Source::File(path) => compression::unpacked(File::open(path)?),
             Source::Kept(bytes) => compression::unpacked(Cursor::new(bytes.clone())),
             Source::Copied(copy) => compression::unpacked(copy.clone()),
-            Source::Start(whole, lines) => Ok(Box::new(FirstLines {
-                whole: whole.open()?,
-                left: *lines,
-            })),
+            // Lines can be counted only in decoded text. The byte order mark of UTF-8 keeps the
+            // reader from decoding it again.
+            Source::Start {
+                whole,
+                lines,
+                options,
+            } => {
+                let text = FirstLines {
+                    whole: whole.text(options)?,
+                    left: *lines,
+                };
+                Ok(Box::new("\u{feff}".as_bytes().chain(text)))
+            }
+        }
+    }
+
+    /// The text from the beginning, as the parsers see it.
+    pub(crate) fn text(&self, options: &ReadOptions) -> io::Result<Box<dyn Read + Send>> {
+        decoded(self.open()?, options)
+    }
+
+    /// The first `lines` of this source.
+    pub(crate) fn first_lines(self, lines: u64, options: &ReadOptions) -> Self {
+        Source::Start {
+            whole: Box::new(self),
+            lines,
+            options: Box::new(options.clone()),
         }
     }
 
@@ -200,11 +227,10 @@ impl Source {
     }
 
     /// The format that `--format` names, or else the one detected from the first bytes.
-    pub(crate) fn format(&self, understood: &ReadSettings) -> io::Result<Format> {
+    pub(crate) fn format(&self, options: &ReadOptions) -> io::Result<Format> {
         let mut start = Vec::new();
         self.open()?.take(4096).read_to_end(&mut start)?;
-        let typed = understood.options.format;
-        Ok(typed.unwrap_or_else(|| Format::detect(&start)))
+        Ok(Format::detect(&start, options))
     }
 
     /// Reads some events again, each with its line. If each line holds one event, as in JSON lines
@@ -212,7 +238,7 @@ impl Source {
     pub(crate) fn events(
         &self,
         mut origins: Vec<Origin>,
-        understood: &ReadSettings,
+        options: &ReadOptions,
         is_by_lines: bool,
     ) -> io::Result<Vec<(Event, u32)>> {
         origins.sort_by_key(|origin| (origin.line, origin.index));
@@ -221,11 +247,10 @@ impl Source {
         // first has the drain's index.
         origins.dedup_by_key(|origin| origin.line);
         let lines: BTreeSet<u32> = origins.iter().map(|origin| origin.line).collect();
-        let format = self.format(understood)?;
-        // Splitting at `\n` goes wrong in UTF-16, so fall back unless every event was found.
+        let format = self.format(options)?;
         if (format == Format::JsonLines || is_by_lines)
-            && !understood.rereads()
-            && let Ok(events) = self.parse_lines(&origins, format)
+            && !options.rereads()
+            && let Ok(events) = self.parse_lines(&origins, format, options)
             && events.len() == origins.len()
         {
             return Ok(events.into_iter().zip(lines).collect());
@@ -233,25 +258,30 @@ impl Source {
         let wanted = |event: &Event, line: u32| {
             indices.contains(&event.index) || (event.f.is_drain() && lines.contains(&line))
         };
-        let options = &understood.options;
-        let conventions = &understood.conventions;
-        read_events(|| self.open(), options, conventions, &wanted).map_err(io::Error::other)
+        read_events(|| self.open(), options, &wanted).map_err(io::Error::other)
     }
 
     /// Parses the events on the lines that `origins` name, and skips the rest of the file. The
     /// lines must be in ascending order.
-    fn parse_lines(&self, origins: &[Origin], format: Format) -> io::Result<Vec<Event>> {
+    fn parse_lines(
+        &self,
+        origins: &[Origin],
+        format: Format,
+        options: &ReadOptions,
+    ) -> io::Result<Vec<Event>> {
         const BUFFER_BYTES: usize = 1 << 20;
-        let mut file = BufReader::with_capacity(BUFFER_BYTES, self.open()?);
+        let mut file = BufReader::with_capacity(BUFFER_BYTES, self.text(options)?);
 
         // The parser expects a whole file, so put a header in front of the selected lines.
         let mut excerpt = format_header(format)?;
         copy_lines(&mut file, origins, &mut excerpt)?;
-        let options = ReadOptions {
+        let of_excerpt = ReadOptions {
             format: Some(format),
             ..ReadOptions::default()
         };
-        let mut events = read(&excerpt, &options).map_err(io::Error::other)?.events;
+        let mut events = read(&excerpt, &of_excerpt)
+            .map_err(io::Error::other)?
+            .events;
 
         // The parser numbers events and shifts negative times relative to the excerpt, so restore
         // the values that they have in the whole file.

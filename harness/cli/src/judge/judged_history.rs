@@ -49,12 +49,9 @@ impl JudgedHistory {
         key: Option<&str>,
         limits: &Limits,
     ) -> Result<Self, Failure> {
-        let memory = Some(limits.memory_limit.unwrap_or_else(memory::half_of_free));
-        let reading = &Reading {
-            memory,
-            ..reading.clone()
-        };
-        let mut file = HistoryFile::load(path, reading)?;
+        let mut reading = reading.clone();
+        reading.given.memory_limit = Some(limits.memory_limit.unwrap_or_else(memory::half_of_free));
+        let mut file = HistoryFile::load(path, &reading)?;
         if let Some(key) = key
             && !file.is_too_large
         {

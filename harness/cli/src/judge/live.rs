@@ -12,6 +12,7 @@ use testimony_history::{
 };
 
 use crate::files::compression;
+use crate::files::history_file::refused;
 use crate::files::history_file::untested::{KeyUse, TestedUpdates, Told, has_updated};
 use crate::files::reading::initial;
 use crate::files::reading::options::Reading;
@@ -68,7 +69,7 @@ impl Live {
         Live {
             name,
             reading: reading.clone(),
-            reader: EventReader::new(),
+            reader: EventReader::new(reading.given.encoding),
             judge: None,
             completed: 0,
             tested: TestedUpdates::new(),
@@ -80,6 +81,11 @@ impl Live {
     /// The header, once it has been read.
     pub(crate) fn header(&self) -> Option<&Header> {
         self.reader.header()
+    }
+
+    /// How many lines have been read.
+    pub(crate) fn lines_read(&self) -> u32 {
+        self.reader.lines_read()
     }
 
     /// Parses the next bytes of the history, and passes their events to the check.
@@ -105,8 +111,13 @@ impl Live {
     /// the last input, appear to have.
     fn next_event(&mut self, bytes: &[u8]) -> Result<Option<PlacedEvent>, Failure> {
         self.reader.next_event().map_err(|error| {
-            match (self.reader.header(), Format::detect(bytes)) {
-                (Some(_), _) | (None, Format::JsonLines | Format::Records) => self.in_file(error),
+            match (
+                self.reader.header(),
+                Format::detect(bytes, &self.reading.given),
+            ) {
+                (Some(_), _) | (None, Format::JsonLines | Format::Records) => {
+                    refused(&self.name, error)
+                }
                 (None, other) => not_followed(&format!("{}, which looks like", self.name), other),
             }
         })
@@ -167,7 +178,10 @@ impl Live {
     /// Passes on the events that the reader and the pairing still hold back, and prints the
     /// reader's warning about the last line.
     fn flush_input(&mut self) -> Result<(), Failure> {
-        let (last, warning) = self.reader.finish().map_err(|error| self.in_file(error))?;
+        let (last, warning) = self
+            .reader
+            .finish()
+            .map_err(|error| refused(&self.name, error))?;
         let judge = self.judge()?;
         let pushed = match last {
             Some(event) => judge.pairing.push(event, &mut judge.paired),
@@ -263,14 +277,17 @@ fn ensure_can_follow(
     let weaker_promise = options
         .weaker_promise(header, model)
         .map_err(|problem| Failure::usage(anyhow!("{name}: {problem}")))?;
-    let has_clock_error =
-        header.clock_error() > 0 || options.clock_error.is_some_and(|error| !error.is_zero());
+    let has_clock_error = header.clock_error() > 0
+        || options
+            .given
+            .clock_error
+            .is_some_and(|error| !error.is_zero());
 
     let unsupported = if let Some(promise) = weaker_promise {
         format!("the promise `{promise}`")
     } else if has_clock_error {
         "a history with a clock error".to_owned()
-    } else if options.excerpt {
+    } else if options.given.is_excerpt {
         "an excerpt".to_owned()
     } else {
         return Ok(());

@@ -8,7 +8,7 @@ use std::process::Stdio;
 use testimony_history::Model;
 
 use crate::check_foreign_files::{check, table};
-use crate::program::{Answer, command, file, testimony};
+use crate::program::{Answer, command, file, testimony, typed};
 
 /// The histories of the corpus that are not in our own format, with the exit code of each.
 fn foreign() -> Vec<(PathBuf, i32)> {
@@ -161,4 +161,78 @@ fn our_own_times_may_be_below_zero() {
             check(&history(first, 2), options, 1, &["2.000"]);
         }
     }
+}
+
+#[test]
+fn a_code_page_is_refused_with_its_line_until_an_option_or_a_reading_names_it() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    let rows = b"client,op,value,start,end,ok\r0,write,caf\xe9,1,2,true\r\
+                 0,write,caf\xe8,3,4,true\r0,read,caf\xe9,5,6,true\r";
+    let packed = zstd::encode_all(&rows[..], 0).expect("writing to memory cannot fail");
+    file(folder, "h.csv", rows);
+    file(folder, "h.csv.zst", packed);
+    file(folder, "reading.toml", "encoding = \"latin1\"");
+
+    for line in [
+        "check h.csv",
+        "check h.csv --print-reading",
+        "convert h.csv -",
+    ] {
+        typed(folder, line)
+            .exits_with(2)
+            .complains(&["line 2, column 12", "--encoding LABEL"]);
+    }
+    for line in [
+        "check h.csv --encoding windows-1252",
+        "check h.csv.zst --encoding windows-1252",
+        "check h.csv --reading reading.toml",
+    ] {
+        typed(folder, &format!("{line} --initial null"))
+            .exits_with(1)
+            .says(&["café", "cafè"]);
+    }
+    typed(folder, "check h.csv --encoding latin1 --print-reading")
+        .exits_with(0)
+        .says(&["encoding = \"windows-1252\"", "0,read,café,5,6,true"]);
+    typed(folder, "convert h.csv - --encoding latin1")
+        .exits_with(0)
+        .says(&["cafè"]);
+    typed(folder, "check h.csv --encoding klingon")
+        .exits_with(2)
+        .complains(&["no encoding is called \"klingon\""]);
+}
+
+#[test]
+fn a_history_is_followed_in_its_encoding() {
+    // In UTF-16, one byte of 上 is that of a newline.
+    let text = r#"{"testimony":1,"model":"register"}
+{"process":0,"type":"invoke","f":"write","value":"上"}
+{"process":0,"type":"ok","f":"write"}
+{"process":0,"type":"invoke","f":"read"}
+{"process":0,"type":"ok","f":"read","value":"下"}
+"#;
+    let wide = Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let folder = folder.path();
+    file(folder, "marked", [b"\xff\xfe", &wide[..]].concat());
+    file(folder, "unmarked", &wide);
+    file(folder, "invalid", b"{\"testimony\":1,\"run\":\"\xe9\"}\n");
+
+    let follow = |input| {
+        typed(
+            folder,
+            &format!("check --follow --until-quiet 10ms {input}"),
+        )
+    };
+    for input in ["marked", "unmarked --encoding utf-16le"] {
+        follow(input).exits_with(1).says(&["下"]);
+    }
+    follow("invalid")
+        .exits_with(2)
+        .complains(&["line 1", "--encoding LABEL"]);
+    assert_eq!(
+        piped(folder, &[b"\xff\xfe", &wide[..]].concat(), "register"),
+        1
+    );
 }

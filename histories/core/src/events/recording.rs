@@ -158,11 +158,6 @@ pub enum Warning {
     KeyedValues,
     /// The format itself says that each key starts as the empty string.
     StartsAsEmptyString,
-    /// The file is no UTF-8 and was read as Windows-1252.
-    CodePage {
-        /// The line of the first byte that is not UTF-8.
-        line: u32,
-    },
     /// Operations without an explicit success: updates count as unknown, reads are left out.
     NoSuccess {
         /// The line of the first operation without an explicit success.
@@ -410,11 +405,6 @@ impl Warning {
             Warning::LinesSkipped { line, times } => {
                 write!(f, "line {line}: no event; skipped ({times} such lines)")
             }
-            Warning::CodePage { line } => write!(
-                f,
-                "line {line}: not UTF-8; the file was read as Windows-1252 (if its names look wrong: \
-                 iconv -f CODEPAGE -t UTF-8)"
-            ),
             Warning::NoSuccess { line, times } => write!(
                 f,
                 "line {line}: the operation has no status of success; an update counts as unknown, \

@@ -9,42 +9,35 @@ use testimony_core::pairing::ranks::{RankStep, Ranks};
 use testimony_core::transactions::builder::ColumnBuilder;
 use testimony_core::transactions::retrofit;
 use testimony_core::{
-    CompactHistory, Event, Header, Kind, Micro, Model, Order, Origin, Transactions, Value, Verb,
-    Warning,
+    CompactHistory, Event, Header, Kind, Micro, Model, Order, Origin, Value, Verb, Warning,
 };
 
 use super::lines::{ClientLine, Line, MicroOperation, Scanned};
 use crate::account::Account;
 use crate::account::order::{Called, Disagreements, Restarts};
 use crate::columns::blocks::Blocks;
-use crate::columns::{CompactOptions, CompactRecording, Intake, ModelFrom, explicit_model};
+use crate::columns::{CompactRecording, ModelFrom, explicit_model};
 use crate::decode::relay;
 use crate::decode::window::PART;
 use crate::interpret::Interpreted;
-use crate::parse::{edn, jsonl};
-use crate::reading::options::Format;
+use crate::parse::{decoded, detection, edn, jsonl};
+use crate::reading::options::{Format, ReadOptions};
+
+/// A longer first line is left to the general readers.
+const HEADER_MAX: usize = 1 << 28;
 
 /// Reads JSON lines or EDN with one event of a transaction on each line, many times faster than
-/// [`Transactions::of_recording`] and with the same result. The recording has no operations.
+/// [`Transactions::of_recording`](crate::Transactions::of_recording) and with the same result. The
+/// recording has the `transactions`, and no operations.
 ///
 /// Returns `None` for any other file, and for one with an error, which the general readers then
 /// report.
 pub fn scan_transactions(
     source: &mut (dyn Read + Send),
-    options: &CompactOptions,
-) -> Option<(Transactions, CompactRecording)> {
-    let intake = scan(source, options)?;
-    Some((intake.transactions?, intake.recording))
-}
-
-/// A longer first line is left to the general readers.
-const HEADER_MAX: usize = 1 << 28;
-
-/// Reads a file of transactions in JSON lines or EDN on the fast path: parses its header, scans
-/// blocks of lines in parallel, and pairs them in order. Returns `None` for any other file, and for
-/// one with an error, which the general readers then report.
-pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> Option<Intake> {
-    let (start, format) = read_start(source, options)?;
+    options: &ReadOptions,
+) -> Option<CompactRecording> {
+    let mut source = decoded(source, options).ok()?;
+    let (start, format) = read_start(&mut source, options)?;
     let parsed = match format {
         Format::Edn => ParsedStart::of_edn(&start)?,
         Format::JsonLines => ParsedStart::of_json_lines(&start)?,
@@ -52,7 +45,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
     };
     let (model, model_from) =
         explicit_model(&parsed.header, options).unwrap_or((Model::Txn, ModelFrom::Functions));
-    if model != Model::Txn || options.read.sort_by_time {
+    if model != Model::Txn || options.sort_by_time {
         return None;
     }
 
@@ -60,7 +53,7 @@ pub(crate) fn scan(source: &mut (dyn Read + Send), options: &CompactOptions) -> 
     pairing.is_edn = format == Format::Edn;
     pairing.line = parsed.lines_consumed;
     pairing.take_text(parsed.rest.chain(source), options)?;
-    pairing.into_intake(parsed, model_from)
+    pairing.into_recording(parsed, model_from)
 }
 
 /// The first bytes of a file, with the header parsed.
@@ -105,16 +98,10 @@ impl<'a> ParsedStart<'a> {
 
 /// Reads the first bytes of a file and detects its format. Returns `None` if reading fails, or JSON
 /// lines end within their header.
-fn read_start(
-    source: &mut (dyn Read + Send),
-    options: &CompactOptions,
-) -> Option<(Vec<u8>, Format)> {
+fn read_start(source: &mut (dyn Read + Send), options: &ReadOptions) -> Option<(Vec<u8>, Format)> {
     let mut start = Vec::new();
     source.take(1 << 12).read_to_end(&mut start).ok()?;
-    let format = options
-        .read
-        .format
-        .unwrap_or_else(|| Format::detect(&start));
+    let format = detection::format_of(&start, options)?;
 
     // Read on to the end of the header line, which the initial values of many keys can make long.
     while format == Format::JsonLines && !start.contains(&b'\n') && start.len() < HEADER_MAX {
@@ -134,7 +121,7 @@ pub(crate) fn scan_events(
     interpreted: &Interpreted,
     model_from: ModelFrom,
     threads: usize,
-) -> Option<(Transactions, CompactRecording)> {
+) -> Option<CompactRecording> {
     let events = &interpreted.events;
     let recording = &interpreted.recording;
     let mut pairing = TransactionPairing::new(&recording.header, recording.order)?;
@@ -221,7 +208,7 @@ impl TransactionPairing {
     }
 
     /// Scans `text` in parallel blocks, and pairs its lines in order.
-    fn take_text(&mut self, text: impl Read + Send, options: &CompactOptions) -> Option<()> {
+    fn take_text(&mut self, text: impl Read + Send, options: &ReadOptions) -> Option<()> {
         let is_edn = self.is_edn;
         relay::run(
             &mut relay::scanners(options.threads, Scanned::default),
@@ -285,20 +272,22 @@ impl TransactionPairing {
     }
 
     /// Finishes the history of a scanned file, and adds the facts about how it was read.
-    fn into_intake(self, start: ParsedStart<'_>, model_from: ModelFrom) -> Option<Intake> {
+    fn into_recording(
+        self,
+        start: ParsedStart<'_>,
+        model_from: ModelFrom,
+    ) -> Option<CompactRecording> {
         // Our own files state their order and their start, so only foreign ones need a report.
         let account = if start.is_native_format {
             None
         } else {
             Some(self.account())
         };
-        let (transactions, recording) = self.finish(start.header, model_from)?;
-        Some(Intake {
+        Some(CompactRecording {
             tells_initial: start.is_native_format,
             account,
-            transactions: Some(transactions),
             is_by_lines: true,
-            ..Intake::stated(recording)
+            ..self.finish(start.header, model_from)?
         })
     }
 
@@ -456,11 +445,7 @@ impl TransactionPairing {
         })
     }
 
-    fn finish(
-        mut self,
-        header: Header,
-        model_from: ModelFrom,
-    ) -> Option<(Transactions, CompactRecording)> {
+    fn finish(mut self, header: Header, model_from: ModelFrom) -> Option<CompactRecording> {
         // Without a call, nothing says that this is a history of transactions.
         if self.open.is_empty() {
             return None;
@@ -471,16 +456,14 @@ impl TransactionPairing {
         self.ranks.finish(&mut self.builder.history.spans);
         self.builder.history.processes = self.processes.numbers();
         let transactions = retrofit::finish(self.builder, &header)?;
-        let recording = CompactRecording {
-            header,
-            history: CompactHistory::new(Model::Txn),
-            model_from,
+        Some(CompactRecording {
             nemesis: self.nemesis,
             events: self.events.into(),
             completed: transactions.count(Fate::Completed),
             warnings: self.warnings,
-        };
-        Some((transactions, recording))
+            transactions: Some(transactions),
+            ..CompactRecording::stated(header, CompactHistory::new(Model::Txn), model_from)
+        })
     }
 }
 

@@ -14,14 +14,13 @@ use crate::decode::window::{PartScanner, RecordStart, Window};
 use crate::interpret::packed::LocatedEvent;
 use crate::interpret::{Interpreter, KeyedValueHint, RecordShape, is_transaction};
 use crate::parse::jsonl;
-use crate::reading::options::{Keyed, ReadOptions};
+use crate::reading::options::Keyed;
 use crate::reading::outcomes::{refuse, word_of};
 
 /// Parses a history in EDN, which has one map for each event, and hands the events to
 /// `interpreter`. O(n) in its length.
 pub(crate) fn read(
     text: &mut Window<'_>,
-    options: &ReadOptions,
     interpreter: &mut Interpreter<'_>,
 ) -> Result<(), ReadError> {
     if text.text().trim_start().is_empty() {
@@ -32,7 +31,7 @@ pub(crate) fn read(
     if let Some((header, order)) = native_header(text.text())? {
         interpreter.header = header;
         interpreter.order = order;
-        if options.keyed != Keyed::Yes {
+        if interpreter.options.keyed != Keyed::Yes {
             interpreter.shape = RecordShape::Unambiguous;
         }
     }

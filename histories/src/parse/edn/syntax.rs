@@ -145,7 +145,7 @@ impl<'a> EdnSyntax<'a> {
             let rest = &self.text.as_bytes()[self.at..];
             match rest {
                 [b';', ..] => {
-                    self.at += memchr::memchr(b'\n', rest).unwrap_or(rest.len());
+                    self.at += memchr::memchr2(b'\n', b'\r', rest).unwrap_or(rest.len());
                 }
                 [b'#', b'_', ..] => {
                     let start = self.at;

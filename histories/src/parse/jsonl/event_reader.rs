@@ -1,11 +1,12 @@
 //! JSON lines that are still being written, or too long to be held: bytes in, events out.
 
+use encoding_rs::Encoding;
 use testimony_core::json::strings::Strings;
 use testimony_core::{Header, Place, PlacedEvent, ReadError, ReadProblem, Warning};
 
 use super::line::{self, EventLine};
 use super::reader::{error_on_line, is_blank, is_torn};
-use crate::decode::encoding::BYTE_ORDER_MARK;
+use crate::decode::encoding::TextDecoder;
 use crate::reading::recording_builder::Latest;
 
 /// Reads JSON lines as they come. It holds the bytes that were fed and not yet read, and the short
@@ -13,10 +14,10 @@ use crate::reading::recording_builder::Latest;
 /// [`read`](crate::read).
 ///
 /// The reader cannot renumber events that share an `index`, because that shows only at the end.
-/// Their lines still tell them apart. It converts no encodings either: the bytes have to be
-/// [`plain`](crate::format::plain).
-#[derive(Debug, Default)]
+/// Their lines still tell them apart.
+#[derive(Debug)]
 pub struct EventReader {
+    decoder: TextDecoder,
     fed: Vec<u8>,
     /// How many bytes of `fed` have been read.
     read: usize,
@@ -36,10 +37,28 @@ struct ReaderState {
     strings: Strings,
 }
 
+impl Default for EventReader {
+    fn default() -> Self {
+        EventReader::new(None)
+    }
+}
+
 impl EventReader {
-    /// A reader at the beginning of a history.
-    pub fn new() -> Self {
-        EventReader::default()
+    /// A reader at the beginning of a history, with the `encoding` of
+    /// [`ReadOptions`](crate::ReadOptions).
+    pub fn new(encoding: Option<&'static Encoding>) -> Self {
+        EventReader {
+            decoder: TextDecoder::new(encoding),
+            fed: Vec::new(),
+            read: 0,
+            searched: 0,
+            lines: ReaderState::default(),
+        }
+    }
+
+    /// How many lines have been read.
+    pub fn lines_read(&self) -> u32 {
+        self.lines.number
     }
 
     /// Takes the next bytes, which may end anywhere.
@@ -47,7 +66,7 @@ impl EventReader {
         self.fed.drain(..self.read);
         self.searched -= self.read;
         self.read = 0;
-        self.fed.extend_from_slice(bytes);
+        self.decoder.push(bytes, &mut self.fed);
     }
 
     /// The header, as soon as it has been read.
@@ -81,6 +100,7 @@ impl EventReader {
     /// # Errors
     /// Names the place of what cannot be read; so does the lack of a header.
     pub fn finish(&mut self) -> Result<(Option<PlacedEvent>, Option<Warning>), ReadError> {
+        self.decoder.finish(&mut self.fed);
         let line = self.fed.split_off(self.read);
         self.read = 0;
         self.searched = 0;
@@ -105,10 +125,6 @@ impl EventReader {
 impl ReaderState {
     /// Reads the next line.
     fn take(&mut self, line: &[u8]) -> Result<Option<PlacedEvent>, ReadError> {
-        let line = match self.number {
-            0 => line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(line),
-            _ => line,
-        };
         self.number = self.number.saturating_add(1);
         if is_blank(line) {
             return Ok(None);

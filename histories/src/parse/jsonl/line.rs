@@ -64,7 +64,7 @@ struct JsonParts {
 pub(crate) fn utf8(line: &[u8]) -> Parsed<&str> {
     std::str::from_utf8(line).map_err(|error| LineError {
         at: error.valid_up_to(),
-        problem: ReadProblem::NotUtf8,
+        problem: ReadProblem::InvalidText,
     })
 }
 

@@ -6,7 +6,6 @@ use testimony_core::place::ordinal;
 use testimony_core::{Header, Order, Place, ReadError, ReadProblem, Recording, Warning};
 
 use super::line::{self, EventLine};
-use crate::decode::encoding::BYTE_ORDER_MARK;
 use crate::reading::options::ReadOptions;
 use crate::reading::recording_builder::RecordingBuilder;
 
@@ -107,7 +106,7 @@ fn is_last(bytes: &[u8], line: &[u8]) -> bool {
 pub(crate) fn is_torn(line: &[u8], error: &LineError) -> bool {
     match error.problem {
         ReadProblem::Unfinished(_) => true,
-        ReadProblem::NotUtf8 => {
+        ReadProblem::InvalidText => {
             std::str::from_utf8(line).is_err_and(|error| error.error_len().is_none())
         }
         _ => line
@@ -131,9 +130,8 @@ struct Lines<'a> {
 
 impl<'a> Lines<'a> {
     fn new(bytes: &'a [u8]) -> Self {
-        let rest = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
         Lines {
-            rest,
+            rest: bytes,
             number: 0,
             line_without_newline: None,
         }

@@ -98,7 +98,7 @@ impl Objects<'_, '_, '_, '_> {
             let line = self.text.place(self.at).line;
             self.collector.interpreter.ledger.count_comment(line);
             let rest = &self.text.text()[self.at..];
-            self.at += rest.find('\n').unwrap_or(rest.len());
+            self.at += rest.find(['\n', '\r']).unwrap_or(rest.len());
         }
     }
 

@@ -1,5 +1,6 @@
 //! Records as rows of a table: CSV as programs and spreadsheets write it, with commas, semicolons,
-//! tabs or bars between the cells, and perhaps a title above the names of the columns.
+//! tabs or bars between the cells, and perhaps a title above the names of the columns. Its lines
+//! may also end with `\r` alone.
 //!
 //! This module has its own CSV parser because quoting matters: in our own tables `""` is the empty
 //! string, and an empty cell is null.
@@ -17,10 +18,11 @@ use super::layout::{Layout, lacking};
 use super::part::Parser;
 use super::record::{self, Record};
 use super::usual::{CellToken, FastReader, FastRecord};
+use crate::decode::lines::line_ending;
 use crate::decode::window::{RecordStart, Window};
-use crate::interpret::Conventions;
 use crate::parse::records::table::writer::{COLUMNS, unmarked};
 use crate::reading::fields::{Named, Part};
+use crate::reading::options::ReadOptions;
 
 const SEPARATORS: [u8; 4] = *b",;\t|";
 
@@ -28,9 +30,9 @@ const SEPARATORS: [u8; 4] = *b",;\t|";
 const TITLES_MAX: usize = 20;
 
 /// Whether a text begins with a table of events or operations.
-pub(crate) fn has_columns(text: &str, conventions: &Conventions) -> bool {
+pub(crate) fn has_columns(text: &str, options: &ReadOptions) -> bool {
     // Errors in the user's field names are reported when the table is read.
-    let user_reading = conventions.user_reading();
+    let user_reading = options.user_reading();
     user_reading.map_or(true, |user_reading| {
         Heading::find(text, &Layout::new(user_reading)).is_some()
     })
@@ -51,6 +53,7 @@ pub(super) fn read(
     let fields = heading.fields(&mut collector.layout);
     require_columns(&heading)?;
     count_comments_above(&heading, text, collector);
+    window.end_lines_with(heading.delimiters.line);
 
     let mut parser = Rows {
         heading: &heading,
@@ -113,7 +116,9 @@ fn read_rows(
 }
 
 fn no_heading_error(text: &str) -> ReadError {
-    let line = text.lines().find(|line| !line.trim().is_empty());
+    let line = text
+        .split(['\n', '\r'])
+        .find(|line| !line.trim().is_empty());
     ReadError {
         place: Place { line: 1, column: 1 },
         problem: match line {
@@ -139,11 +144,12 @@ fn require_columns(heading: &Heading) -> Result<(), ReadError> {
 }
 
 fn count_comments_above(heading: &Heading, text: &str, collector: &mut RecordCollector<'_, '_>) {
+    let ending = char::from(heading.delimiters.line);
     let above = text[..heading.end]
         .trim_end()
-        .rsplit_once('\n')
+        .rsplit_once(ending)
         .map_or("", |(above, _)| above);
-    for (line, title) in (1..).zip(above.lines()) {
+    for (line, title) in (1..).zip(above.split(ending)) {
         if title.starts_with('#') {
             collector.interpreter.ledger.count_comment(line);
         }
@@ -179,7 +185,7 @@ impl Rows<'_> {
         let place = text.place(at);
         record.begin(place);
         let line_index = place.line as usize - 1;
-        let mut cells = Cells::new(text.text(), self.heading.separator, at, line_index);
+        let mut cells = Cells::new(text.text(), self.heading.delimiters, at, line_index);
 
         let mut row = RowTraits {
             cells: 0,
@@ -300,17 +306,17 @@ impl Rows<'_> {
     #[inline(always)]
     fn token<'t>(&mut self, text: &'t str, at: usize) -> Option<(CellToken<'t>, usize)> {
         let rest = text.as_bytes().get(at..)?;
-        let separator = self.heading.separator;
+        let delimiters = self.heading.delimiters;
 
         // Try a whole number first, because one pass both parses it and finds its end.
         if let Some((number, digits)) = CellToken::natural(rest)
             && let Some(&next) = rest.get(digits)
-            && (next == separator || next == b'\n')
+            && delimiters.ends_cell(next)
         {
             return Some((CellToken::Other(number), at + digits));
         }
 
-        let end = at + unquoted_cell_length(rest, separator)?;
+        let end = at + unquoted_cell_length(rest, delimiters)?;
         let cell = text.get(at..end)?.trim_end_matches('\r');
         Some((self.parse_scalar(cell)?, end))
     }
@@ -339,19 +345,19 @@ impl Rows<'_> {
     #[inline(always)]
     fn delimiter_after(&self, index: usize) -> u8 {
         if index + 1 == self.fields.len() {
-            b'\n'
+            self.heading.delimiters.line
         } else {
-            self.heading.separator
+            self.heading.delimiters.cell
         }
     }
 }
 
 /// The length of the cell that `bytes` start with, or `None` if it has a quote or no end.
 #[inline(always)]
-fn unquoted_cell_length(bytes: &[u8], separator: u8) -> Option<usize> {
+fn unquoted_cell_length(bytes: &[u8], delimiters: Delimiters) -> Option<usize> {
     let length = bytes
         .iter()
-        .position(|&next| next == separator || next == b'\n' || next == b'"')?;
+        .position(|&next| delimiters.ends_cell(next) || next == b'"')?;
     if bytes[length] == b'"' {
         return None;
     }
@@ -368,6 +374,20 @@ fn is_word(cell: &str) -> bool {
     }
 }
 
+/// The bytes that separate the cells of a row, and that end a line.
+#[derive(Clone, Copy)]
+struct Delimiters {
+    cell: u8,
+    line: u8,
+}
+
+impl Delimiters {
+    #[inline(always)]
+    fn ends_cell(self, byte: u8) -> bool {
+        byte == self.cell || byte == self.line
+    }
+}
+
 /// The names of the columns, and how cells are told apart.
 struct Heading {
     titles: Vec<String>,
@@ -375,7 +395,7 @@ struct Heading {
     known: usize,
     /// The parts that a history needs and no column has.
     lacking: Vec<Part>,
-    separator: u8,
+    delimiters: Delimiters,
     /// Where the rows begin.
     end: usize,
     is_native_format: bool,
@@ -397,9 +417,11 @@ impl Heading {
         if text.as_bytes().get(at) != Some(&b'#') {
             return None;
         }
-        let line = text[at..].split_inclusive('\n').next()?;
+        let line = text[at..]
+            .split_inclusive(char::from(self.delimiters.line))
+            .next()?;
         let is_comment = line.trim_start_matches('#').starts_with(' ')
-            || !line.as_bytes().contains(&self.separator);
+            || !line.as_bytes().contains(&self.delimiters.cell);
         is_comment.then_some(at + line.len())
     }
 
@@ -407,7 +429,7 @@ impl Heading {
     fn heads_rows(&self, text: &str) -> bool {
         let is_name = |title: &String| title.starts_with(char::is_alphabetic) && title.len() <= 40;
         let mut cells = 0;
-        let row = Cells::new(text, self.separator, self.end, 1).row(|_| cells += 1);
+        let row = Cells::new(text, self.delimiters, self.end, 1).row(|_| cells += 1);
         self.titles.len() >= 3
             && self.titles.iter().all(is_name)
             && row.is_ok()
@@ -421,14 +443,16 @@ impl Heading {
         lines: usize,
         fits: impl Fn(&Heading) -> bool,
     ) -> Option<Self> {
+        let ending = line_ending(text.as_bytes());
         let mut end = 0;
-        for line in text.split_inclusive('\n').take(lines) {
+        for line in text.split_inclusive(char::from(ending)).take(lines) {
             end += line.len();
 
             // The right separator is the one that gives the most known columns.
             let best = SEPARATORS
                 .into_iter()
-                .filter_map(|separator| Heading::parse(line, separator, end, layout))
+                .map(|cell| Delimiters { cell, line: ending })
+                .filter_map(|delimiters| Heading::parse(line, delimiters, end, layout))
                 .filter(&fits)
                 .max_by_key(|heading| heading.known);
             if best.is_some() {
@@ -439,9 +463,9 @@ impl Heading {
     }
 
     /// Reads a line as the names of columns. The rows begin at `end`.
-    fn parse(line: &str, separator: u8, end: usize, layout: &Layout) -> Option<Self> {
+    fn parse(line: &str, delimiters: Delimiters, end: usize, layout: &Layout) -> Option<Self> {
         let mut cells = Vec::new();
-        Cells::new(line, separator, 0, 0)
+        Cells::new(line, delimiters, 0, 0)
             .row(|cell| cells.push(cell))
             .ok()?;
 
@@ -455,7 +479,7 @@ impl Heading {
             lacking: lacking(&parts),
             titles: titles.map(str::to_owned).collect(),
             known: parts.len(),
-            separator,
+            delimiters,
             end,
             is_native_format: line.trim_end() == COLUMNS.trim_end(),
         })
@@ -503,7 +527,10 @@ impl Heading {
                 marked if marked.len() < cell.text.len() => Value::str(marked),
                 _ => value(&cell.text, false),
             },
-            (false, _) => value(cell.text.trim_matches(is_blank), self.separator == b';'),
+            (false, _) => value(
+                cell.text.trim_matches(is_blank),
+                self.delimiters.cell == b';',
+            ),
         }
     }
 }
@@ -567,7 +594,7 @@ struct TableCell<'a> {
 /// The cells of a text, row by row (RFC 4180).
 struct Cells<'a> {
     text: &'a str,
-    separator: u8,
+    delimiters: Delimiters,
     at: usize,
     /// How many lines have ended, and where the last one did.
     line: usize,
@@ -575,10 +602,10 @@ struct Cells<'a> {
 }
 
 impl<'a> Cells<'a> {
-    fn new(text: &'a str, separator: u8, at: usize, line: usize) -> Self {
+    fn new(text: &'a str, delimiters: Delimiters, at: usize, line: usize) -> Self {
         Cells {
             text,
-            separator,
+            delimiters,
             at,
             line,
             start: at,
@@ -594,7 +621,7 @@ impl<'a> Cells<'a> {
                 return Ok(false);
             };
             self.at += 1;
-            if *next != self.separator {
+            if *next != self.delimiters.cell {
                 return Ok(true);
             }
         }
@@ -634,7 +661,7 @@ impl<'a> Cells<'a> {
     /// Where the next separator or end of a line is.
     fn end(&self, at: usize) -> usize {
         let rest = &self.text.as_bytes()[at..];
-        let ends = |next: &u8| *next == self.separator || *next == b'\n';
+        let ends = |next: &u8| self.delimiters.ends_cell(*next);
         at + rest.iter().position(ends).unwrap_or(rest.len())
     }
 
@@ -648,7 +675,7 @@ impl<'a> Cells<'a> {
                 return Err(ReadError { place, problem });
             };
             let part = &rest[..length];
-            for end in memchr::memchr_iter(b'\n', part.as_bytes()) {
+            for end in memchr::memchr_iter(self.delimiters.line, part.as_bytes()) {
                 self.line += 1;
                 self.start = self.at + end + 1;
             }

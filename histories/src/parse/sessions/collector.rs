@@ -137,7 +137,7 @@ fn writes_zero(micro: &Micro) -> bool {
 
 /// The lines that are neither blank nor comments, trimmed and numbered from 1.
 pub(super) fn lines(text: &str) -> impl Iterator<Item = (u32, &str)> {
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let lines = text.lines().map(str::trim);
     (1..)
         .zip(lines)
         .filter(|(_, line)| !(line.is_empty() || line.starts_with('#') || line.starts_with("//")))

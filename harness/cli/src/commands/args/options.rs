@@ -3,14 +3,15 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::builder::PossibleValue;
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{ArgMatches, Args, Command, FromArgMatches, ValueEnum};
-use testimony_history::Model;
+use testimony_history::{Encoding, FailedCas, Keyed, Model, ReadOptions};
 
 use super::heading;
 use super::values::{parse_bytes, parse_column};
 use crate::campaign::cluster::job::EngineKind;
-use crate::files::reading::options::{FailedCas, Reading, YesOrNo};
+use crate::files::reading::encoding_named;
+use crate::files::reading::options::Reading;
 use crate::files::runs::Storage;
 use crate::running::planning::Overrides;
 use crate::shell::limits::Limits;
@@ -58,13 +59,23 @@ macro_rules! words {
     };
 }
 
-words!(
-    FailedCas,
-    Detect = "detect",
-    Silent = "silent",
-    Mismatch = "mismatch"
-);
-words!(YesOrNo, Yes = "yes", No = "no");
+/// Parses one of the `words` of an enum from another crate, which cannot get clap's `ValueEnum`.
+fn one_of<T: Copy + Send + Sync>(
+    words: &'static [(&'static str, T)],
+) -> impl TypedValueParser<Value = T> {
+    PossibleValuesParser::new(words.iter().map(|(word, _)| *word)).map(|typed| {
+        let found = words.iter().find(|(word, _)| *word == typed);
+        found.expect("clap takes no other word").1
+    })
+}
+
+const FAILED_CAS: &[(&str, FailedCas)] = &[
+    ("detect", FailedCas::Detect),
+    ("silent", FailedCas::Silent),
+    ("mismatch", FailedCas::Mismatch),
+];
+const KEYED: &[(&str, Keyed)] = &[("yes", Keyed::Yes), ("no", Keyed::No)];
+
 words!(EngineKind, Kubernetes = "kubernetes", Slurm = "slurm");
 
 // The limits at which the checker reports an undecided verdict.
@@ -134,14 +145,18 @@ struct ReadArgs {
     /// porcupine-kv, plume, awdit, dbcop, cobra. [default: from its content]
     #[arg(long, short, help_heading = heading::INPUT)]
     format: Option<String>,
+    /// The encoding of a file without a byte order mark, such as windows-1252, utf-16le or
+    /// shift_jis. [default: utf-8]
+    #[arg(long, value_name = "LABEL", value_parser = encoding_named, help_heading = heading::INPUT)]
+    encoding: Option<&'static Encoding>,
     /// What a failed cas means: `mismatch` (it found another value), `silent` (it did not happen),
     /// or `detect` (a mismatch only if its error says so).
-    #[arg(long, value_enum, default_value_t = FailedCas::Detect, hide_possible_values = true)]
-    #[arg(help_heading = heading::INPUT)]
+    #[arg(long, value_parser = one_of(FAILED_CAS), default_value = "detect")]
+    #[arg(hide_possible_values = true, help_heading = heading::INPUT)]
     failed_cas: FailedCas,
     /// Whether values are `[key value]` pairs. [default: detected]
-    #[arg(long, value_enum, help_heading = heading::INPUT)]
-    keyed: Option<YesOrNo>,
+    #[arg(long, value_parser = one_of(KEYED), help_heading = heading::INPUT)]
+    keyed: Option<Keyed>,
     /// Compare values as text, so that 523 equals "523".
     #[arg(long, help_heading = heading::INPUT)]
     as_text: bool,
@@ -179,6 +194,16 @@ struct ReadArgs {
 }
 
 options!(Reading, |typed: ReadArgs| Reading {
+    given: ReadOptions {
+        encoding: typed.encoding,
+        failed_cas: typed.failed_cas,
+        keyed: typed.keyed.unwrap_or_default(),
+        not_clients: typed.not_client.into_iter().map(Into::into).collect(),
+        columns: typed.columns,
+        clock_error: typed.clock_error,
+        is_excerpt: typed.excerpt,
+        ..ReadOptions::default()
+    },
     model: typed.model,
     model_program: typed.model_program,
     level: typed.level,
@@ -187,15 +212,9 @@ options!(Reading, |typed: ReadArgs| Reading {
     allow_negative_balances: typed.allow_negative_balances,
     initial: typed.initial,
     initial_by_key: typed.initial_by_key,
-    excerpt: typed.excerpt,
     format: typed.format,
-    failed_cas: typed.failed_cas,
-    keyed: typed.keyed,
     as_text: typed.as_text,
     all_succeeded: typed.all_succeeded,
-    not_client: typed.not_client,
-    columns: typed.columns,
-    clock_error: typed.clock_error,
     reading_file: typed.reading_file,
     operations: typed.operations,
     outcomes: typed.outcomes,

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, anyhow};
 use testimony_history::account::{Account, Doubt};
-use testimony_history::intake::read_account;
-use testimony_history::{CompactError, Place};
+use testimony_history::{CompactError, Place, ReadOptions, read_account};
 use testimony_report::json::RunObjection;
 use testimony_report::junit::Case;
 use testimony_report::{Report, RunOutcome, json, junit};
@@ -21,8 +20,8 @@ use crate::files::disk::output::{self, JUNIT, Kind, PAGE};
 use crate::files::history_file::{self, HistoryFile, history_in};
 use crate::files::reading::examples::{examples, written};
 use crate::files::reading::options::Reading;
+use crate::files::reading::toml_file;
 use crate::files::reading::toml_file::Inferred;
-use crate::files::reading::{ReadSettings, toml_file};
 use crate::files::source::Source;
 use crate::judge::ambiguity;
 use crate::judge::decided_run::check_answer::CheckAnswer;
@@ -109,11 +108,10 @@ fn reading_as_toml(
     reading: &Reading,
     limits: &Limits,
 ) -> Result<String, Failure> {
-    let sort_by_time = false;
-    let settings = ReadSettings::of(reading, sort_by_time)?;
-    let parsed = match read_account(|| source.open(), &settings.options, &settings.conventions) {
+    let options = reading.read_options()?;
+    let parsed = match read_account(|| source.open(), &options) {
         Ok(parsed) => parsed,
-        Err(error) => return draft_as_toml(name, source, &settings, error),
+        Err(error) => return draft_as_toml(name, source, &options, error),
     };
     let Some((account, model)) = &parsed else {
         return Ok(toml_file::write(name, reading, None));
@@ -122,7 +120,7 @@ fn reading_as_toml(
         account,
         model: *model,
         decisive: decisive_doubts(name, source, reading, account, limits),
-        examples: examples(source, account),
+        examples: examples(source, &options, account),
     };
     Ok(toml_file::write(name, reading, Some(inferred)))
 }
@@ -132,14 +130,14 @@ fn reading_as_toml(
 fn draft_as_toml(
     name: &str,
     source: &Source,
-    settings: &ReadSettings,
+    options: &ReadOptions,
     error: CompactError,
 ) -> Result<String, Failure> {
-    let Some(draft) = history_file::draft(source, settings) else {
+    let Some(draft) = history_file::draft(source, options) else {
         return Err(history_file::unread(name, error));
     };
     let first_lines: Vec<String> = (1..=2)
-        .filter_map(|line| written(source, Place { line, column: 1 }))
+        .filter_map(|line| written(source, options, Place { line, column: 1 }))
         .collect();
     Ok(toml_file::write_draft(
         name,

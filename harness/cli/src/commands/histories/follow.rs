@@ -20,7 +20,7 @@ use crate::commands::histories::elle;
 use crate::commands::terminal;
 use crate::files::history_file::{HistoryFile, history_in, misspelt};
 use crate::files::piped::Piped;
-use crate::files::reading::{ReadSettings, format_named};
+use crate::files::reading::format_named;
 use crate::files::source::Source;
 use crate::files::tail::Tail;
 use crate::judge::ambiguity::converted;
@@ -85,8 +85,8 @@ fn report_or_recheck(
 
 fn only_json_lines(arguments: &CheckArguments) -> Result<(), Failure> {
     let reading = &arguments.reading;
-    let rereads = ReadSettings::of(reading, false)?.rereads();
-    if rereads || reading.reading_file.is_some() || reading.clock_error.is_some() {
+    let rereads = reading.read_options()?.rereads();
+    if rereads || reading.reading_file.is_some() || reading.given.clock_error.is_some() {
         return Err(Failure::usage(anyhow!(
             "--follow takes each event as it is written, and cannot obey `{}`; check the history \
              when it is complete",
@@ -209,7 +209,7 @@ impl Followed {
             self.name,
             found.as_deref().unwrap_or(why)
         ));
-        let source = Source::Start(Box::new(source), self.lines);
+        let source = source.first_lines(self.lines, &arguments.reading.read_options()?);
         let file = HistoryFile::read_lines(self.name, source, &arguments.reading)?;
         file.warn();
         let mut judged = JudgedHistory::judge(file, &arguments.limits)?;
@@ -353,7 +353,7 @@ fn check_chunk(checker: &mut Live, bytes: &[u8], lines: &mut u64) -> Result<bool
         };
         *lines = violation.event.line.into();
     } else {
-        *lines += memchr::memchr_iter(b'\n', bytes).count() as u64;
+        *lines = checker.lines_read().into();
     }
     Ok(checker.violation().is_some())
 }

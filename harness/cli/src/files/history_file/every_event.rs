@@ -4,8 +4,7 @@
 use std::io::Read;
 
 use anyhow::Context;
-use testimony_history::format::is_plain;
-use testimony_history::{Event, EventReader, Format, Warning};
+use testimony_history::{Event, EventReader, Format, Warning, read};
 
 use super::{HistoryFile, refused};
 use crate::files::source::CHUNK;
@@ -35,15 +34,15 @@ impl HistoryFile {
         let unreadable = |error| refused(&self.name, error);
         let mut source = read_again(self.source.open())?;
         let mut piece = next_piece(&mut source)?;
-        if !is_plain(&piece) || !self.has_independent_lines()? {
+        if !self.has_independent_lines()? {
             read_again(source.read_to_end(&mut piece))?;
-            let recording = self.settings.read(&piece).map_err(unreadable)?;
+            let recording = read(&piece, &self.read_options).map_err(unreadable)?;
             for (event, line) in recording.events.into_iter().zip(recording.lines) {
                 take(event, line);
             }
             return Ok(());
         }
-        let mut reader = EventReader::new();
+        let mut reader = EventReader::new(self.read_options.encoding);
         while !piece.is_empty() {
             reader.feed(&piece);
             while let Some(placed) = reader.next_event().map_err(unreadable)? {
@@ -60,10 +59,10 @@ impl HistoryFile {
     /// Whether each line gives its event without a look at the later lines.
     fn has_independent_lines(&self) -> Result<bool, Failure> {
         let renumbers = |warning: &Warning| matches!(warning, Warning::IndicesRepeat { .. });
-        let format = read_again(self.source.format(&self.settings))?;
+        let format = read_again(self.source.format(&self.read_options))?;
         Ok(format == Format::JsonLines
-            && !self.settings.rereads()
-            && self.reading.clock_error.is_none()
+            && !self.read_options.rereads()
+            && self.read_options.clock_error.is_none()
             && !self.recording.warnings.iter().any(renumbers))
     }
 }

@@ -5,13 +5,11 @@ use std::path::Path;
 
 use anyhow::anyhow;
 use testimony_history::account::DraftReading;
-use testimony_history::intake::read_account;
 use testimony_history::{
-    CompactError, CompactOptions, Entry, Function, HistoryProblem, Model, Part, ReadError,
-    ReadProblem, format, read_compact_by,
+    CompactError, Entry, Function, HistoryProblem, Model, Part, ReadError, ReadOptions,
+    ReadProblem, read_account, read_compact,
 };
 
-use crate::files::reading::ReadSettings;
 use crate::files::source::Source;
 use crate::shell::failure::Failure;
 
@@ -27,7 +25,7 @@ const NO_KEY: Entry = Entry::Fields(Part::Key, Vec::new(), None);
 const OWN_MODEL: &str = "judge it with a model of your own (--model-program)";
 
 /// Guesses what the fields mean in a table or JSON file that could not be read as a history.
-pub(crate) fn draft(source: &Source, settings: &ReadSettings) -> Option<DraftReading> {
+pub(crate) fn draft(source: &Source, options: &ReadOptions) -> Option<DraftReading> {
     let mut start = Vec::new();
     source
         .open()
@@ -35,7 +33,7 @@ pub(crate) fn draft(source: &Source, settings: &ReadSettings) -> Option<DraftRea
         .take(DRAFT_BYTES)
         .read_to_end(&mut start)
         .ok()?;
-    format::draft(&start, &settings.options, &settings.conventions)
+    testimony_history::draft(&start, options)
 }
 
 /// The failure for a file that cannot be read, with a hint based on the file's fields.
@@ -43,7 +41,7 @@ pub(super) fn explained(
     name: &str,
     error: CompactError,
     source: &Source,
-    settings: &ReadSettings,
+    options: &ReadOptions,
 ) -> Failure {
     if has_no_operations(name, &error) {
         return Failure::usage(anyhow!(
@@ -51,12 +49,12 @@ pub(super) fn explained(
         ));
     }
     if matches!(error, CompactError::NoModel)
-        && let Some(hint) = about_models(source, settings)
+        && let Some(hint) = about_models(source, options)
     {
         return Failure::usage_with_hint(anyhow!("{name}: {error}; give --model"), Some(&hint));
     }
 
-    let hint = draft(source, settings).and_then(|draft| about_fields(&error, &draft));
+    let hint = draft(source, options).and_then(|draft| about_fields(&error, &draft));
     match hint {
         Some(hint) => {
             Failure::usage_with_hint(anyhow!(error).context(name.to_owned()), Some(&hint))
@@ -66,10 +64,10 @@ pub(super) fn explained(
 }
 
 /// A hint that names the models under which a file can be read, if there are any.
-fn about_models(source: &Source, settings: &ReadSettings) -> Option<String> {
+fn about_models(source: &Source, options: &ReadOptions) -> Option<String> {
     // The functions rule out most models, which saves reading a long file for each.
     let open = || source.open();
-    let read = read_account(open, &settings.options, &settings.conventions).ok()?;
+    let read = read_account(open, options).ok()?;
     let account = read.map(|(account, _)| account).unwrap_or_default();
 
     let mut fitting = Vec::new();
@@ -80,13 +78,11 @@ fn about_models(source: &Source, settings: &ReadSettings) -> Option<String> {
         if lacks_function || matches!(model, Model::Own | Model::Txn) {
             continue;
         }
-        let options = CompactOptions {
-            read: settings.options,
+        let as_model = ReadOptions {
             model: Some(model),
-            ..CompactOptions::default()
+            ..options.clone()
         };
-        let conventions = settings.conventions.clone().model(model);
-        if read_compact_by(open, &options, &conventions).is_ok() {
+        if read_compact(open, &as_model).is_ok() {
             fitting.push(format!("--model {model}"));
         }
     }

@@ -54,7 +54,7 @@ pub(crate) fn correct(
             // A `mode` that names no model is the user's own key.
             return reading.model().is_ok();
         }
-        ("clock-error", _) => reading.clock_error = value.to_u64().map(Duration::from_nanos),
+        ("clock-error", _) => reading.given.clock_error = value.to_u64().map(Duration::from_nanos),
         ("initial" | "model" | "started" | "seed" | "nodes", _) => return false,
         _ => reading.header_key = Some((known, value.clone())),
     }

@@ -3,18 +3,16 @@
 use std::io;
 use std::path::Path;
 
-use testimony_history::intake::Intake;
 use testimony_history::{
-    CompactError, CompactHistory, CompactOptions, CompactRecording, Header, Model, ModelFrom,
-    ReadProblem, RecordedHistory, Warning, read_compact_by,
+    CompactError, CompactHistory, CompactRecording, Header, Model, ModelFrom, ReadOptions,
+    ReadProblem, RecordedHistory, Warning, read_compact,
 };
 
 use super::{hints, misspelt};
-use crate::files::reading::options::Reading;
-use crate::files::reading::{ReadSettings, promising_model};
+use crate::files::reading::promising_model;
 use crate::files::source::Source;
 use crate::shell::failure::Failure;
-use crate::shell::{limits, memory};
+use crate::shell::memory;
 
 /// How many bytes are read between two checks of the process's memory.
 const CHECK_EVERY: usize = 1 << 22;
@@ -49,20 +47,13 @@ impl io::Read for Metered {
 pub(super) fn read(
     name: &str,
     source: &Source,
-    reading: &Reading,
-    settings: &ReadSettings,
-) -> Result<Option<Intake>, Failure> {
-    let options = CompactOptions {
-        read: settings.options,
-        model: reading.model()?,
-        threads: limits::cores(),
-        ..CompactOptions::default()
-    };
-    let open = || open_with_memory_limit(source, reading.memory);
-    let mut parsed = match read_compact_by(open, &options, &settings.conventions) {
+    options: &ReadOptions,
+) -> Result<Option<CompactRecording>, Failure> {
+    let open = || open_with_memory_limit(source, options.memory_limit);
+    let mut parsed = match read_compact(open, options) {
         Ok(parsed) => parsed,
         Err(error) if is_out_of_memory(&error) => return Ok(None),
-        Err(error) => return Err(hints::explained(name, error, source, settings)),
+        Err(error) => return Err(hints::explained(name, error, source, options)),
     };
     complete_warnings(&mut parsed);
     Ok(Some(parsed))
@@ -78,11 +69,14 @@ fn open_with_memory_limit(source: &Source, limit: Option<u64>) -> io::Result<Met
 }
 
 /// Adds the warnings about how the fields were interpreted, and those about the header.
-fn complete_warnings(parsed: &mut Intake) {
+fn complete_warnings(parsed: &mut CompactRecording) {
     let CompactRecording {
-        header, warnings, ..
-    } = &mut parsed.recording;
-    if let Some(account) = &parsed.account {
+        header,
+        warnings,
+        account,
+        ..
+    } = parsed;
+    if let Some(account) = account {
         account.complete(warnings);
     }
     let misspelt_keys = misspelt::keys(header);
@@ -91,17 +85,10 @@ fn complete_warnings(parsed: &mut Intake) {
 }
 
 /// An empty placeholder for a history that could not be read within the memory limit.
-pub(super) fn empty_intake() -> Intake {
+pub(super) fn empty_recording() -> CompactRecording {
     let nothing = RecordedHistory::from_operations(Vec::new());
-    Intake::stated(CompactRecording {
-        header: Header::default(),
-        history: CompactHistory::of(Model::Register, &nothing),
-        model_from: ModelFrom::Functions,
-        nemesis: Vec::new(),
-        events: 0,
-        completed: 0,
-        warnings: Vec::new(),
-    })
+    let history = CompactHistory::of(Model::Register, &nothing);
+    CompactRecording::stated(Header::default(), history, ModelFrom::Functions)
 }
 
 fn is_out_of_memory(error: &CompactError) -> bool {

@@ -205,7 +205,7 @@ impl Reading {
     /// Refuses options for transactions on a history of another model, where they would have no
     /// effect.
     pub(crate) fn refuse_level(&self, header: &Header, model: Model) -> Result<(), String> {
-        if header.starts_by_key() || self.excerpt || self.initial_by_key.is_some() {
+        if header.starts_by_key() || self.given.is_excerpt || self.initial_by_key.is_some() {
             return Err(format!(
                 "an excerpt and initial-by-key are for transactions, and this is a history of the \
                  model {model}; give --initial unknown, or --model txn to make each operation on a \

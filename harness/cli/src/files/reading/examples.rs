@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 
 use testimony_history::account::Account;
-use testimony_history::{Place, Warning};
+use testimony_history::{Place, ReadOptions, Warning, line_ending};
 
 use crate::files::source::Source;
 
@@ -12,12 +12,12 @@ const READ_BYTES: u64 = 4096;
 const SHOWN_CHARACTERS: usize = 200;
 
 /// One [`Warning::Example`] for each kind of operation: a record as written, and as interpreted.
-pub(crate) fn examples(source: &Source, account: &Account) -> Vec<Warning> {
+pub(crate) fn examples(source: &Source, options: &ReadOptions, account: &Account) -> Vec<Warning> {
     let examples = account.examples.iter().map(|example| {
         let written = example
             .places
             .iter()
-            .filter_map(|place| Some((place.line, written(source, *place)?.into())));
+            .filter_map(|place| Some((place.line, written(source, options, *place)?.into())));
         Warning::Example {
             written: written.collect(),
             understood: example.understood.as_str().into(),
@@ -26,11 +26,19 @@ pub(crate) fn examples(source: &Source, account: &Account) -> Vec<Warning> {
     examples.collect()
 }
 
-/// The record that begins at a place, on one line. `None` in an encoding such as UTF-16.
-pub(crate) fn written(source: &Source, place: Place) -> Option<String> {
-    let mut file = BufReader::new(source.open().ok()?);
+/// The record that begins at a place, on one line. `None` in a binary format.
+pub(crate) fn written(source: &Source, options: &ReadOptions, place: Place) -> Option<String> {
+    let mut start = Vec::new();
+    let mut text = source.text(options).ok()?;
+    text.by_ref()
+        .take(READ_BYTES)
+        .read_to_end(&mut start)
+        .ok()?;
+    let ending = line_ending(&start);
+
+    let mut file = BufReader::new(start.as_slice().chain(text));
     for _ in 1..place.line {
-        file.skip_until(b'\n').ok()?;
+        file.skip_until(ending).ok()?;
     }
     let before = u64::from(place.column.saturating_sub(1));
     std::io::copy(&mut file.by_ref().take(before), &mut std::io::sink()).ok()?;
@@ -57,7 +65,7 @@ fn end_of_record(text: &str) -> usize {
     let is_map = text.starts_with(['{', '#']);
     for (at, next) in text.char_indices() {
         match next {
-            '\n' if !is_map => return at,
+            '\n' | '\r' if !is_map => return at,
             _ if std::mem::take(&mut is_escaped) => {}
             '\\' => is_escaped = is_quoted,
             '"' => is_quoted = !is_quoted,

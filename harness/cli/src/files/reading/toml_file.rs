@@ -1,13 +1,15 @@
 //! The TOML file that says how to interpret a history. `--reading` reads it, and `--print-reading`
 //! writes it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_history::account::{Account, Doubt, DraftReading};
-use testimony_history::{Entry, Model, Part, Value, Warning};
+use testimony_history::{Encoding, Entry, FailedCas, Keyed, Model, Part, Value, Warning};
 
-use crate::files::reading::options::{FailedCas, Reading, YesOrNo};
+use crate::files::reading::encoding_named;
+use crate::files::reading::options::Reading;
 use crate::shell::failure::Failure;
 
 impl Reading {
@@ -35,7 +37,8 @@ impl Reading {
         let is_typed = |entry: &Entry| {
             let typed =
                 |(part, _): &(String, String)| Entry::parse(&["fields", part], &Value::list([]));
-            let typed: testimony_history::Reading = self.columns.iter().flat_map(typed).collect();
+            let typed: testimony_history::Reading =
+                self.given.columns.iter().flat_map(typed).collect();
             typed.settles(entry)
         };
         reading.entries.retain(|entry| !is_typed(entry));
@@ -52,11 +55,12 @@ impl Reading {
             "model" => set_if_unset(&mut self.model, setting.text()?),
             "format" => set_if_unset(&mut self.format, setting.text()?),
             "initial" => set_if_unset(&mut self.initial, setting.text()?),
-            "keyed" => set_if_unset(&mut self.keyed, setting.yes_or_no()?),
-            "clock-error" => set_if_unset(&mut self.clock_error, setting.duration()?),
-            "failed-cas" => self.set_failed_cas_if_unset(setting.failed_cas()?),
+            "encoding" => set_if_unset(&mut self.given.encoding, setting.encoding()?),
+            "keyed" => set_if_default(&mut self.given.keyed, setting.keyed()?),
+            "clock-error" => set_if_unset(&mut self.given.clock_error, setting.duration()?),
+            "failed-cas" => set_if_default(&mut self.given.failed_cas, setting.failed_cas()?),
             "as-text" => self.as_text |= setting.boolean()?,
-            "not-clients" => self.not_client.extend(setting.names()?),
+            "not-clients" => self.given.not_clients.extend(setting.names()?),
             "fields" | "outcomes" | "operations" | "updates" => {
                 self.entries.extend(setting.table_entries()?);
             }
@@ -64,12 +68,11 @@ impl Reading {
         }
         Ok(())
     }
+}
 
-    /// Sets what a failed compare-and-set means, unless the command line has said so.
-    fn set_failed_cas_if_unset(&mut self, meaning: FailedCas) {
-        if let FailedCas::Detect = self.failed_cas {
-            self.failed_cas = meaning;
-        }
+fn set_if_default<T: Default + PartialEq>(option: &mut T, value: T) {
+    if *option == T::default() {
+        *option = value;
     }
 }
 
@@ -105,9 +108,13 @@ impl<'a> TomlSetting<'a> {
             .ok_or_else(|| self.type_error("true or false"))
     }
 
-    fn yes_or_no(&self) -> anyhow::Result<YesOrNo> {
+    fn keyed(&self) -> anyhow::Result<Keyed> {
         let is_yes = self.boolean()?;
-        Ok(if is_yes { YesOrNo::Yes } else { YesOrNo::No })
+        Ok(if is_yes { Keyed::Yes } else { Keyed::No })
+    }
+
+    fn encoding(&self) -> anyhow::Result<&'static Encoding> {
+        encoding_named(&self.text()?).map_err(anyhow::Error::msg)
     }
 
     fn duration(&self) -> anyhow::Result<Duration> {
@@ -124,13 +131,13 @@ impl<'a> TomlSetting<'a> {
     }
 
     /// Returns the elements of a list as text: `["admin", 7]` gives `admin` and `7`.
-    fn names(&self) -> anyhow::Result<Vec<String>> {
+    fn names(&self) -> anyhow::Result<Vec<Arc<str>>> {
         let Some(list) = self.raw.as_array() else {
             return Err(self.type_error("a list of names"));
         };
         let names = list.iter().map(|name| match name.as_str() {
-            Some(text) => text.to_owned(),
-            None => name.to_string(),
+            Some(text) => text.into(),
+            None => name.to_string().into(),
         });
         Ok(names.collect())
     }
@@ -443,25 +450,29 @@ fn options(args: &Reading, model: Option<Model>) -> String {
     if let Some(format) = args.format.as_deref() {
         lines.push(toml_line("format", format));
     }
+    if let Some(encoding) = args.given.encoding {
+        lines.push(toml_line("encoding", encoding.name()));
+    }
     if let Some(initial_value) = args.initial.as_deref() {
         lines.push(toml_line("initial", initial_value));
     }
-    if let Some(keyed) = args.keyed {
-        lines.push(toml_line("keyed", matches!(keyed, YesOrNo::Yes)));
+    if args.given.keyed != Keyed::Detect {
+        lines.push(toml_line("keyed", args.given.keyed == Keyed::Yes));
     }
     if args.as_text {
         lines.push(toml_line("as-text", true));
     }
-    match args.failed_cas {
+    match args.given.failed_cas {
         FailedCas::Detect => {} // This is the default.
         FailedCas::Silent => lines.push(toml_line("failed-cas", "silent")),
         FailedCas::Mismatch => lines.push(toml_line("failed-cas", "mismatch")),
     }
-    if let Some(duration) = args.clock_error.map(humantime::format_duration) {
+    if let Some(duration) = args.given.clock_error.map(humantime::format_duration) {
         lines.push(format!("clock-error = \"{duration}\""));
     }
-    if !args.not_client.is_empty() {
-        lines.push(toml_line("not-clients", args.not_client.clone()));
+    if !args.given.not_clients.is_empty() {
+        let names = Vec::from_iter(args.given.not_clients.iter().map(|name| &**name));
+        lines.push(toml_line("not-clients", names));
     }
 
     lines.join("\n") + "\n"

@@ -222,7 +222,11 @@ impl TimedFile {
     }
 
     fn read_head(name: &str, source: Source, like: &HistoryFile) -> Option<Self> {
-        TimedFile::read_with_options_of(like, name, Source::Start(Box::new(source), HEAD_LINES))
+        TimedFile::read_with_options_of(
+            like,
+            name,
+            source.first_lines(HEAD_LINES, like.read_options()),
+        )
     }
 
     fn shares_a_client(&self, other: &TimedFile) -> bool {

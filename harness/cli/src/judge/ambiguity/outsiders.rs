@@ -20,7 +20,7 @@ pub(super) fn named_clients(baseline: &BaselineVerdict<'_>) -> Option<Alternativ
         call.f, call.index
     );
     let after = ". Give it a number that no other process has, or name it with --not-client";
-    let as_clients = |reading: &mut Reading| reading.has_named_clients = true;
+    let as_clients = |reading: &mut Reading| reading.given.has_named_clients = true;
     let is_of_object = call.key.is_some() || !matches!(call.f, Function::Other(_));
     // A process whose calls fit no object injects faults.
     if !is_of_object && baseline.file.read_otherwise(as_clients).is_err() {

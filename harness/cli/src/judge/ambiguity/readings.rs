@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 use testimony_checker::Standing;
 use testimony_history::account::{Concern, Doubt};
 use testimony_history::compact::ValueId;
-use testimony_history::{Clause, Entry, Level, Meaning, Model, Part, Promise, Reading};
+use testimony_history::{Clause, Entry, Keyed, Level, Meaning, Model, Part, Promise, Reading};
 
 use super::advice::in_words;
 use super::alternative::{Advice, Alternative, BaselineVerdict, Change, NoRewrite};
 use crate::files::history_file::{HistoryFile, misspelt};
 use crate::files::reading::Beginning;
-use crate::files::reading::options::{self, YesOrNo};
+use crate::files::reading::options;
 
 /// The most fields that an alternative interpretation may join into one composite key.
 const KEY_FIELDS_MAX: usize = 3;
@@ -261,7 +261,11 @@ pub(super) fn pairs_as_elements(baseline: &BaselineVerdict<'_>) -> Option<Altern
     let before = "the history passes if each pair is a key and an element (`--keyed yes`). If the \
                   pairs are the elements, as elle-cli takes them (`--keyed no`), "
         .to_owned();
-    let change = Change::options(|reading| reading.keyed = reading.keyed.or(Some(YesOrNo::No)));
+    let change = Change::options(|reading| {
+        if reading.given.keyed == Keyed::Detect {
+            reading.given.keyed = Keyed::No;
+        }
+    });
     let advice = Advice::Compared { before, after: "" };
     Some(Alternative::new(Concern::Pass, change, advice))
 }

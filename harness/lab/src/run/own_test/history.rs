@@ -1,7 +1,6 @@
 //! Reads the history of a workload program event by event, and merges it into that of its run,
 //! which has the faults.
 
-use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read, Seek, SeekFrom, Write};
 use std::ops::Range;
@@ -11,8 +10,9 @@ use std::sync::Arc;
 use chrono::{DateTime, Utc};
 use testimony_engine::Nanos;
 use testimony_engine::scenario::secrets::Secrets;
-use testimony_history::format::{EventWriter, is_plain, plain};
-use testimony_history::{Event, EventReader, Format, Header, Model, ReadOptions, Recording, read};
+use testimony_history::{
+    Event, EventReader, EventWriter, Format, Header, Model, ReadOptions, Recording, read,
+};
 
 use super::context::TestContext;
 use super::program::HISTORY;
@@ -27,16 +27,13 @@ const PIECE: u64 = 1 << 18;
 const OVERLAP: usize = 256;
 
 /// Yields the events in a program's history file on the clock of the run, also while the program
-/// still writes it. Its memory does not grow with the file. But a file in UTF-16, or with `\r`
-/// alone between its lines, yields nothing until the program has ended, and is then read whole.
+/// still writes it. Its memory does not grow with the file.
 pub(super) struct HistoryReader {
     path: PathBuf,
     secrets: Arc<Secrets>,
     model: Model,
     clock: RunClock,
     has_program_ended: bool,
-    /// The whole file, if it is read from memory.
-    copy: Option<Vec<u8>>,
     pass: Pass,
 }
 
@@ -80,7 +77,6 @@ impl HistoryReader {
                 known_date: calendar(),
             },
             has_program_ended: false,
-            copy: None,
             pass: Pass::default(),
         }
     }
@@ -127,22 +123,7 @@ impl HistoryReader {
         self.has_program_ended = true;
         let status = self.path.metadata().ok().filter(fs::Metadata::is_file);
         let status = status.ok_or("the program has not written $TESTIMONY_HISTORY")?;
-        check_length(status.len())?;
-        // The digest of a virtual run covers the lab's own system calls, so a stored plan keeps its
-        // run only if the file is read once and whole.
-        if testimony_box::inside::is_inside() || !self.has_plain_start()? {
-            let mut bytes = fs::read(&self.path).map_err(|error| error.to_string())?;
-            if let Cow::Owned(converted) = plain(&bytes) {
-                bytes = converted;
-            }
-            self.copy = Some(bytes);
-        }
-        Ok(())
-    }
-
-    fn has_plain_start(&self) -> Result<bool, String> {
-        let start = self.piece_at(0).map_err(|error| error.to_string())?;
-        Ok(is_plain(&start))
+        check_length(status.len())
     }
 
     fn next_recorded_event(&mut self) -> Result<Option<Event>, String> {
@@ -158,10 +139,7 @@ impl HistoryReader {
                 return Ok(placed.map(|placed| placed.event));
             }
             let piece = self.next_piece()?;
-            // A file in UTF-16 or with bare `\r` is read only after the program has ended. Its
-            // start is tested again next time, since a `\n` may yet follow a first `\r`.
-            let needs_conversion = self.pass.bytes_read == 0 && !is_plain(&piece);
-            if (piece.is_empty() || needs_conversion) && !self.has_program_ended {
+            if piece.is_empty() && !self.has_program_ended {
                 break;
             }
             self.pass.feed(&piece);
@@ -191,14 +169,15 @@ impl HistoryReader {
     }
 
     fn piece_at(&self, offset: u64) -> io::Result<Vec<u8>> {
-        if let Some(copy) = &self.copy {
-            return piece_of(io::Cursor::new(copy), offset);
-        }
         // Opening a named pipe would block the run.
         if !self.path.metadata()?.is_file() {
             return Err(io::Error::other("it is not a regular file"));
         }
-        piece_of(File::open(&self.path)?, offset)
+        let mut file = File::open(&self.path)?;
+        file.seek(SeekFrom::Start(offset))?;
+        let mut piece = Vec::new();
+        file.take(PIECE).read_to_end(&mut piece)?;
+        Ok(piece)
     }
 }
 
@@ -237,13 +216,6 @@ impl RunClock {
             .checked_add_signed(distance.num_nanoseconds()?)?;
         Some(Nanos(time))
     }
-}
-
-fn piece_of(mut file: impl Read + Seek, offset: u64) -> io::Result<Vec<u8>> {
-    let mut piece = Vec::new();
-    file.seek(SeekFrom::Start(offset))?;
-    file.take(PIECE).read_to_end(&mut piece)?;
-    Ok(piece)
 }
 
 fn check_length(bytes: u64) -> Result<(), String> {

@@ -104,7 +104,7 @@ fn perform(
 }
 
 fn read_events(folder: &Path) -> anyhow::Result<Vec<Event>> {
-    let mut reader = EventReader::new();
+    let mut reader = EventReader::default();
     reader.feed(&fs::read(history_in(folder)).context("its history cannot be read")?);
     let mut events = Vec::new();
     while let Some(placed) = reader.next_event()? {

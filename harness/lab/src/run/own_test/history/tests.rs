@@ -17,7 +17,6 @@ fn reader_in(folder: &Path) -> HistoryReader {
             known_date: "2026-01-01T12:00:00Z".parse().unwrap(),
         },
         has_program_ended: false,
-        copy: None,
         pass: Pass::default(),
     }
 }
@@ -57,29 +56,25 @@ fn the_last_line_of_an_ended_program_needs_no_newline() {
 }
 
 #[test]
-fn a_history_in_any_encoding_is_read_and_only_a_plain_one_is_followed() {
+fn a_history_is_followed_and_read_in_the_encoding_of_its_byte_order_mark() {
     let text = [HEADER, &write_at(1, "é"), &write_at(2, "open-sesame")].concat();
     let marked = format!("\u{feff}{text}");
-    let returns = text.replace('\n', "\r");
     let little = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes));
     let big = |text: &str| Vec::from_iter(text.encode_utf16().flat_map(u16::to_be_bytes));
     let values = |reader: &mut HistoryReader| {
         let events = std::iter::from_fn(|| reader.next_event(NOW).unwrap());
         Vec::from_iter(events.map(|event| event.value.unwrap().to_string()))
     };
-    for (name, bytes, followed) in [
-        ("UTF-8 with a mark", marked.clone().into_bytes(), 2),
-        ("CRLF", text.replace('\n', "\r\n").into_bytes(), 2),
-        ("CR", returns.clone().into_bytes(), 0),
-        ("UTF-16LE", little(&text), 0),
-        ("UTF-16LE with a mark", little(&marked), 0),
-        ("UTF-16BE with a mark", big(&marked), 0),
-        ("UTF-16BE with CR", big(&returns), 0),
+    for (name, bytes) in [
+        ("UTF-8 with a mark", marked.clone().into_bytes()),
+        ("CRLF", text.replace('\n', "\r\n").into_bytes()),
+        ("UTF-16LE with a mark", little(&marked)),
+        ("UTF-16BE with a mark", big(&marked)),
     ] {
         let folder = tempfile::tempdir().unwrap();
         let mut reader = reader_in(folder.path());
         fs::write(&reader.path, bytes).unwrap();
-        assert_eq!(values(&mut reader).len(), followed, "{name}");
+        assert_eq!(values(&mut reader).len(), 2, "{name}");
         reader.note_end_of_program().unwrap();
         reader.rewind();
         assert_eq!(values(&mut reader), ["\"é\"", "\"${PIN}\""], "{name}");
