@@ -41,7 +41,7 @@ fn has_a_place(place: Place) {
 }
 
 fn survives(recording: &Recording) {
-    for model in Model::ALL {
+    for model in Model::BASIC {
         if let Err(error) = recording.history(model) {
             has_a_place(error.place);
         }
@@ -83,7 +83,7 @@ pub fn reads_into_columns(bytes: &[u8]) {
         ..ReadOptions::default()
     };
     let recording = read(bytes, &read_options);
-    for model in Model::ALL {
+    for model in Model::BASIC {
         let expected = match &recording {
             Err(error) => Err(error.to_string()),
             Ok(recording) => recording.history(model).map_err(|error| error.to_string()),
@@ -141,7 +141,7 @@ pub fn judges(bytes: &[u8]) {
         return;
     };
     let initial = recording.header.initial.as_ref();
-    for model in Model::ALL {
+    for model in Model::BASIC {
         if let Ok((history, _)) = recording.history(model) {
             judge(model, initial, &history);
         }

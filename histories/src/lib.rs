@@ -66,11 +66,12 @@ pub use reading::definition::{Clause, Entry, Reading};
 pub use reading::fields::{Part, Unit};
 pub use reading::options::{FailedCas, Format, Keyed, ReadOptions};
 pub use reading::outcomes::{MISMATCHES, Meaning};
+pub use testimony_core::json::lines::EventWriter;
 pub use testimony_core::{
-    Answer, Builder, Call, Columns, CompactHistory, Contents, Ending, Event, EventWriter,
-    FirstValues, Function, Header, History, HistoryError, HistoryProblem, InjectionState, Kind,
-    Level, Micro, Model, Naming, OnlinePairing, OpId, Operation, Order, Origin, Outcome, Paired,
-    Place, PlacedEvent, Position, Precedence, Predicate, Process, Promise, Property, Reach,
-    ReadError, ReadProblem, RecordedHistory, Recorder, Recording, Reply, Rule, Stamp, Transaction,
-    Transactions, Transfer, Value, Verb, Warning, compact, micros_of, spelled_alike,
+    Answer, Builder, Call, Columns, CompactHistory, Contents, Ending, Event, FirstValues, Function,
+    Header, History, HistoryError, HistoryProblem, InjectionState, Kind, Level, Micro, Model,
+    Naming, OnlinePairing, OpId, Operation, Order, Origin, Outcome, Paired, Place, PlacedEvent,
+    Position, Precedence, Predicate, Process, Promise, Property, Reach, ReadError, ReadProblem,
+    RecordedHistory, Recorder, Recording, Reply, Rule, Stamp, Transaction, Transactions, Transfer,
+    Value, Verb, Warning, compact, micros_of, spelled_alike,
 };

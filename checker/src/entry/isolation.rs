@@ -14,8 +14,12 @@ pub(super) fn decide<'a>(
     budget: &Budget,
 ) -> Decision<'a> {
     let judge = || {
+        let header = Header {
+            initial: initial.cloned(),
+            ..Header::default()
+        };
         let columns =
-            Transactions::of_history(history, initial).map_err(|error| error.to_string())?;
+            Transactions::of_history(&header, history).map_err(|error| error.to_string())?;
         let question = Question::new(&Header::default(), &[Level::StrictSerializable])?;
         Ok(check(&columns, &question, budget))
     };

@@ -106,7 +106,7 @@ pub(super) fn small(kind: Kind, rng: &mut impl Rng) -> Schedule {
 
 #[test]
 fn every_combination_of_prunings_agrees_with_brute_force() {
-    for kind in Kind::ALL {
+    for kind in Kind::BASIC {
         for seed in prerequisites::seeds(15) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let (history, _) = simulate(&small(kind, &mut rng), &mut rng);
@@ -117,7 +117,7 @@ fn every_combination_of_prunings_agrees_with_brute_force() {
 
 #[test]
 fn the_plain_search_agrees_with_brute_force() {
-    for kind in Kind::ALL {
+    for kind in Kind::BASIC {
         for seed in prerequisites::history_seeds(150, 20) {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let (history, _) = simulate(&small(kind, &mut rng), &mut rng);
@@ -163,7 +163,7 @@ fn has_plain_order<B: Object>(history: &RecordedHistory) -> bool {
 #[test]
 fn combinations_of_prunings_agree_where_more_than_64_operations_are_open() {
     let mut decided = 0;
-    for kind in Kind::ALL {
+    for kind in Kind::BASIC {
         for seed in 0..4 {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let schedule = Schedule {

@@ -9,8 +9,8 @@ mod settled;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use testimony_core::{
-    Answer, Call, Level, Micro, Origin, Outcome, Paired, Position, Transaction, Transactions,
-    Value, Verb, micros_of,
+    Answer, Call, FirstValues, Level, Micro, Origin, Outcome, Paired, Position, Transaction,
+    Transactions, Value, Verb, micros_of,
 };
 
 use super::decide::LevelDecider;
@@ -469,7 +469,7 @@ fn has_ended_without_effect(transaction: &Transaction, horizon: Position) -> boo
 }
 
 fn decide(part: &[Transaction], level: Level) -> WindowFinding {
-    let Ok(columns) = Transactions::of(part) else {
+    let Ok(columns) = Transactions::starting_as(&FirstValues::new(), part) else {
         return WindowFinding::Nothing;
     };
     let budget = Budget {

@@ -69,7 +69,7 @@ fn schedule(model: Model, operations: usize, rng: &mut ChaCha8Rng) -> Schedule {
 
 #[test]
 fn small_histories_of_every_model_are_judged_alike() {
-    for model in Model::ALL {
+    for model in Model::BASIC {
         for seed in prerequisites::seeds(60) {
             let rng = &mut ChaCha8Rng::seed_from_u64(seed);
             let schedule = schedule(model, 12, rng);

@@ -29,7 +29,7 @@ fn judge(file: &Path, model: Option<Model>, initial: Option<Value>) -> Judged {
     let bytes = fs::read(file).unwrap_or_else(|e| panic!("{}: {e}", file.display()));
     let name = file.file_name().unwrap_or_default().to_string_lossy();
     let named = |model: &&Model| name.starts_with(&format!("{}-", model.name()));
-    let known = model.or(Model::ALL.iter().find(named).copied());
+    let known = model.or(Model::BASIC.iter().find(named).copied());
     let options = ReadOptions {
         model: known,
         ..ReadOptions::default()

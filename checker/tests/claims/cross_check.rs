@@ -268,7 +268,7 @@ cross_checks! {
 /// So that a generator that only makes legal histories does not go unnoticed.
 #[test]
 fn a_fair_share_of_the_histories_is_illegal() {
-    for model in Model::ALL {
+    for model in Model::BASIC {
         let illegal = (0..500).filter(|&seed| {
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
             let (history, _) = simulate(&small(model, &mut rng), &mut rng);
@@ -283,7 +283,7 @@ fn a_fair_share_of_the_histories_is_illegal() {
 /// A history is linearizable if it has no operations, or none that completed.
 #[test]
 fn where_nothing_happened_everything_is_explained() {
-    for model in Model::ALL {
+    for model in Model::BASIC {
         let nothing = History::from_operations(Vec::new());
         let mut rng = ChaCha8Rng::seed_from_u64(3);
         let schedule = Schedule {

@@ -59,7 +59,7 @@ fn agreed(model: Model, history: &RecordedHistory, steps: u64) -> String {
 #[test]
 fn the_judgement_is_the_same_on_any_number_of_threads() {
     let mut verdicts: Vec<String> = Vec::new();
-    for model in Model::ALL {
+    for model in Model::BASIC {
         for fault in [
             None,
             Some(Fault::Stale),
@@ -116,7 +116,7 @@ fn long_histories_are_judged_alike_on_any_number_of_threads() {
 /// One key that is hard, so that a budget runs out in the middle of a search.
 #[test]
 fn a_budget_runs_out_at_the_same_step() {
-    for model in Model::ALL {
+    for model in Model::BASIC {
         let schedule = Schedule {
             keys: 1,
             values: 3,

@@ -278,7 +278,7 @@ cross_checks! {
 #[cfg(slow_tests)]
 #[test]
 fn what_cannot_be_followed_is_judged_from_its_beginning() {
-    for model in Model::ALL {
+    for model in Model::BASIC {
         agrees_with_brute_force(model, REMEMBERING, all());
         agrees_with_brute_force(model, HASTY, all());
     }
@@ -301,7 +301,7 @@ fn medium(model: Model, rng: &mut impl Rng) -> Schedule {
 
 #[test]
 fn long_histories_are_judged_as_by_the_search_and_so_are_their_prefixes() {
-    for model in Model::ALL {
+    for model in Model::BASIC {
         let mut illegal = 0;
         let mut undecided = 0;
         let seeds = part(100);

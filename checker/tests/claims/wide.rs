@@ -146,7 +146,7 @@ mod slow {
         let judge = |model| faults.map(|fault| judge_all(model, fault));
         // Side by side, for a queue or a set that is so wide takes seconds.
         let decided = thread::scope(|scope| {
-            let models = Model::ALL.map(|model| scope.spawn(move || judge(model)));
+            let models = Model::BASIC.map(|model| scope.spawn(move || judge(model)));
             let decided = models.map(|model| model.join().expect("a verdict is right"));
             decided.as_flattened().iter().sum::<usize>()
         });

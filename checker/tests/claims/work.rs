@@ -120,7 +120,7 @@ fn described(judgement: &Judgement) -> String {
 #[test]
 fn the_work_is_as_it_was() {
     let mut lines = String::new();
-    for model in Model::ALL {
+    for model in Model::BASIC {
         for shape in &SHAPES {
             for fault in FAULTS {
                 let mut rng = ChaCha8Rng::seed_from_u64(7);

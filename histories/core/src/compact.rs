@@ -27,7 +27,7 @@ use origins::Origins;
 pub use row::Row;
 pub use values::{ValueId, Values};
 
-/// The function of an operation, synonyms resolved, in a byte. May gain variants.
+/// The function of an operation, synonyms resolved, in a byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum Action {
@@ -108,11 +108,14 @@ impl Fate {
 
 /// A call, with its values as ids.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Placement {
+    /// The function, with synonyms resolved.
     pub action: Action,
+    /// The key that is called.
     pub key: ValueId,
+    /// The argument, or the value that a compare-and-set expects.
     pub argument: ValueId,
+    /// The value that a compare-and-set writes.
     pub replacement: ValueId,
 }
 
@@ -123,18 +126,17 @@ pub const NEVER: Position = Position::MAX;
 #[derive(Clone, Debug)]
 pub struct CompactHistory {
     pub(crate) model: Model,
-    #[doc(hidden)]
+    /// The values that the rows name by id.
     pub values: Values,
-    #[doc(hidden)]
+    /// One row for each operation.
     pub rows: Vec<Row>,
-    #[doc(hidden)]
+    /// The number of each process that the rows name.
     pub processes: Vec<u64>,
-    #[doc(hidden)]
+    /// The client for which each process stands.
     pub clients: Clients,
-    #[doc(hidden)]
+    /// Where the events of each operation stand in the file.
     pub origins: Origins,
     /// The [links](CompactHistory::links), as pairs of a later and an earlier operation.
-    #[doc(hidden)]
     pub after: Vec<(u32, u32)>,
 }
 
@@ -157,7 +159,7 @@ impl CompactHistory {
         compact
     }
 
-    #[doc(hidden)]
+    /// A history without operations.
     pub fn new(model: Model) -> Self {
         CompactHistory {
             model,
@@ -405,7 +407,6 @@ impl CompactHistory {
     }
 
     /// Interns the key and the arguments of a call.
-    #[doc(hidden)]
     pub fn place(&mut self, call: &Call) -> Placement {
         let name = (self.model == Model::Own).then(|| Value::str(call.f.name()));
         let action = match name {
@@ -461,7 +462,6 @@ fn fate(outcome: &Outcome<Answer>) -> (Fate, Option<&Value>) {
 }
 
 /// The outcome of a completed operation with this answer, and the value that it returned.
-#[doc(hidden)]
 pub fn completed(answer: &Answer) -> (Fate, Option<&Value>) {
     match answer.swapped {
         Some(true) => (Fate::Swapped, None),
@@ -475,7 +475,6 @@ pub fn completed(answer: &Answer) -> (Fate, Option<&Value>) {
 
 impl Action {
     /// Every action, in the order of its bytes.
-    #[doc(hidden)]
     pub const ALL: [Action; 25] = [
         Action::Read,
         Action::Write,
@@ -505,7 +504,6 @@ impl Action {
     ];
 
     /// The action that a call of a function is; increments and decrements are adds.
-    #[doc(hidden)]
     pub fn of_call(function: &Function) -> Option<Self> {
         match function {
             Function::Increment | Function::Decrement => Some(Action::Add),

@@ -1,10 +1,9 @@
 //! A recording: a header and events, as a file has them.
 
-pub mod event;
+pub(crate) mod event;
 pub(crate) mod order;
-pub mod place;
+pub(crate) mod place;
 mod promise;
-pub mod reach;
-pub mod recording;
-#[doc(hidden)]
-pub mod words;
+pub(crate) mod reach;
+pub(crate) mod recording;
+pub(crate) mod words;

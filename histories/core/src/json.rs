@@ -4,3 +4,5 @@ pub mod entries;
 pub mod lines;
 pub mod strings;
 pub mod syntax;
+
+pub use crate::value::json::{number, string};

@@ -5,12 +5,9 @@
 pub(crate) mod function;
 pub(crate) mod level;
 pub(crate) mod lookup;
-#[doc(hidden)]
-pub mod micro;
+pub(crate) mod micro;
 pub(crate) mod promise;
 pub(crate) mod property;
-#[doc(hidden)]
-pub mod row;
+pub(crate) mod row;
 pub(crate) mod table;
-#[doc(hidden)]
-pub mod word;
+pub(crate) mod word;

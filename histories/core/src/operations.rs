@@ -1,8 +1,7 @@
 //! A history: invocations paired with their outcomes.
 
-pub mod builder;
-pub mod history;
+pub(crate) mod builder;
+pub(crate) mod history;
 pub(crate) mod naming;
-#[doc(hidden)]
-pub mod processes;
+pub(crate) mod processes;
 pub(crate) mod spelling;

@@ -1,14 +1,10 @@
 //! Pairs calls with their completions into operations, and checks both against the model.
 
-#[doc(hidden)]
 pub mod answers;
-#[doc(hidden)]
-pub mod drains;
+pub(crate) mod drains;
 pub(crate) mod errors;
-pub mod online;
-#[doc(hidden)]
-pub mod ranks;
-#[doc(hidden)]
+pub(crate) mod online;
+pub(crate) mod ranks;
 pub mod vocabulary;
 
 use std::sync::Arc;
@@ -24,7 +20,7 @@ use crate::operations::processes::Processes;
 use crate::pairing::ranks::{RankStep, Ranked, Ranks};
 use crate::pairing::vocabulary::{Complaint, Invocation};
 
-pub use crate::pairing::errors::{HistoryError, HistoryProblem};
+use crate::pairing::errors::{HistoryError, HistoryProblem};
 
 impl Recording {
     /// Pairs the clients' events into the operations of a model. O(n) in the number of events.
@@ -62,7 +58,6 @@ struct Pairing<'a> {
 
 /// Irregularities that do not keep a history from being judged.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Oddities {
     fresh: Occurrences,
     /// The first process that went on after an unknown outcome.
@@ -342,6 +337,7 @@ impl Oddities {
         self.unjudged.note(line);
     }
 
+    /// One warning for each kind of oddity that occurred.
     pub fn warnings(self) -> Vec<Warning> {
         let fresh = self.first_fresh.map(|process| Warning::FreshProcess {
             process,
@@ -367,14 +363,12 @@ impl Oddities {
 }
 
 /// The error for a process that calls while its call on `line` is open.
-#[doc(hidden)]
 pub fn two_open_calls(process: u64, line: u32) -> Complaint {
     let problem = HistoryProblem::TwoOpenCalls { process, line };
     Complaint::at(|columns| columns.process, problem)
 }
 
 /// The error for a completion whose process has no open call.
-#[doc(hidden)]
 pub fn return_without_call(process: u64) -> Complaint {
     let problem = HistoryProblem::ReturnWithoutCall { process };
     Complaint::at(|columns| columns.process, problem)
@@ -382,7 +376,6 @@ pub fn return_without_call(process: u64) -> Complaint {
 
 /// Checks that the completion `event` belongs to `invocation`. It must name the same function, and
 /// if it reports success and names a key, then also the same key.
-#[doc(hidden)]
 pub fn same_call(
     model: Model,
     event: &Event,

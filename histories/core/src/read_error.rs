@@ -19,7 +19,6 @@ const BEGINNING: &str = "one starts with a line such as {\"testimony\":1}, or ha
 
 /// The reason why a file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum ReadProblem {
     /// There is nothing to read.
     #[error("the file is empty; a history starts with a header such as {{\"testimony\":1}}")]
@@ -210,7 +209,6 @@ pub enum ReadProblem {
 
 impl ReadError {
     /// An error about the file as a whole.
-    #[doc(hidden)]
     pub fn of_file(problem: ReadProblem) -> Self {
         let place = Place { line: 1, column: 1 };
         ReadError { place, problem }

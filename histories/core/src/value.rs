@@ -1,9 +1,7 @@
 //! Values that clients write and read back: JSON, with exact equality.
 
-#[doc(hidden)]
-pub mod decimal;
-#[doc(hidden)]
-pub mod json;
+pub(crate) mod decimal;
+pub(crate) mod json;
 
 use std::fmt;
 use std::sync::Arc;
@@ -32,7 +30,6 @@ pub enum Value {
 
 /// How deep lists and maps may nest in a file. Enough for any history, and little enough for any
 /// stack.
-#[doc(hidden)]
 pub const DEPTH_MAX: usize = 128;
 
 impl Value {
@@ -42,7 +39,6 @@ impl Value {
     }
 
     /// The member of a map that has this name.
-    #[doc(hidden)]
     pub fn member(&self, name: &str) -> Option<&Value> {
         let Value::Map(members) = self else {
             return None;

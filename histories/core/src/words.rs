@@ -2,7 +2,6 @@
 
 /// The words of a name in small letters: `startTimeMs`, `start_time_ms` and `Start time (ms)` have
 /// the same.
-#[doc(hidden)]
 pub fn words(name: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut before = ' ';
@@ -23,30 +22,27 @@ pub fn words(name: &str) -> Vec<String> {
 }
 
 /// A word in small letters, without what separates its parts.
-#[doc(hidden)]
 pub fn letters(word: &str) -> String {
     let letters = word.chars().filter(|next| next.is_alphanumeric());
     letters.flat_map(char::to_lowercase).collect()
 }
 
 /// Whether a list of words with spaces between them has this one.
-#[doc(hidden)]
 pub fn lists(list: &str, word: &str) -> bool {
     list.split(' ').any(|listed| listed == word)
 }
 
-#[doc(hidden)]
+/// Whether these letters contain any word of a list with spaces between its words.
 pub fn has_any(letters: &str, list: &str) -> bool {
     list.split(' ').any(|listed| letters.contains(listed))
 }
 
 /// The status code that a word is or begins with: `503`, `HTTP 503`, `503 Service Unavailable`.
-#[doc(hidden)]
 pub fn code(word: &str) -> Option<u64> {
     first(word).parse().ok()
 }
 
-#[doc(hidden)]
+/// The first word of a status in small letters, without a leading `HTTP`.
 pub fn first(word: &str) -> String {
     let word = word.trim().to_lowercase();
     let mut words = word.split([' ', '(']).filter(|word| *word != "http");

@@ -4,10 +4,8 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use testimony_core::Warning;
-use testimony_core::pairing::answers::looks_like_failure;
-use testimony_core::place::excerpt;
-use testimony_core::recording::Counted;
+use testimony_core::answers::looks_like_failure;
+use testimony_core::{Counted, Warning, excerpt};
 
 use super::slips::may_mean;
 use super::{Account, Concern, Doubt};

@@ -21,7 +21,6 @@ pub use slips::is_within_edits;
 
 /// How a foreign file was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Account {
     /// The reading that was applied: what the user said, and what was inferred beyond doubt.
     pub reading: Reading,
@@ -96,7 +95,6 @@ impl Account {
 
 /// One operation of a file as it was understood.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Example {
     /// Where the operation's records begin: one, or a call and its completion.
     pub places: Vec<Place>,
@@ -106,7 +104,6 @@ pub struct Example {
 
 /// The reading that the field names of a refused file suggest.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DraftReading {
     /// The fields whose role, such as key or value, was recognised.
     pub reading: Reading,
@@ -120,7 +117,6 @@ pub struct DraftReading {
 
 /// An ambiguity: a field or a word of a file that has another plausible meaning.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Doubt {
     /// The verdicts that the other meaning may change.
     pub concern: Concern,
@@ -143,7 +139,6 @@ pub struct Doubt {
 
 /// The verdicts that a [`Doubt`] may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Concern {
     /// The other reading may turn a pass into a violation.
     Pass,

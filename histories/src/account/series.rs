@@ -2,8 +2,7 @@
 //! rising with the events of each client, as times do.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::value::decimal::billionths;
-use testimony_core::{Event, Process, Value};
+use testimony_core::{Event, Process, Value, billionths};
 
 use crate::decode::date;
 

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::pairing::answers::{is_plain_ack, looks_like_failure};
+use testimony_core::answers::{is_plain_ack, looks_like_failure};
 use testimony_core::words::{lists, words};
 use testimony_core::{Event, Kind, Process, Value};
 

@@ -1,9 +1,8 @@
 //! A batch while it is paired: its values get the numbers that they have in the history.
 
 use testimony_core::compact::{ValueId, Values};
-use testimony_core::models::row::Shape;
-use testimony_core::pairing::vocabulary::Complaint;
-use testimony_core::{HistoryError, Place};
+use testimony_core::vocabulary::Complaint;
+use testimony_core::{HistoryError, Place, Shape};
 
 use crate::columns::row::{Batch, Datum, EventRow};
 use crate::parse::jsonl::EventLine;

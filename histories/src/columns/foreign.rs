@@ -2,9 +2,9 @@
 
 use std::io::{self, Read};
 
-use testimony_core::events::words::Words;
-use testimony_core::place::excerpt;
-use testimony_core::{CompactHistory, Event, Model, Process, ReadError, ReadProblem, Recording};
+use testimony_core::{
+    CompactHistory, Event, Model, Process, ReadError, ReadProblem, Recording, Words, excerpt,
+};
 
 use super::pairing::ColumnPairing;
 use super::scanner::Scanner;

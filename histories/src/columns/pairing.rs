@@ -9,18 +9,12 @@ mod certain;
 use compact::ValueId;
 use rustc_hash::FxHashMap;
 use testimony_core::compact::{self, Fate, Placement};
-use testimony_core::events::words::Words;
 use testimony_core::json::strings::Strings;
-use testimony_core::models::word::Word;
-use testimony_core::operations::processes::Processes;
-use testimony_core::pairing::drains::Drains;
-use testimony_core::pairing::ranks::{RankStep, Ranks};
-use testimony_core::pairing::vocabulary::{self, Complaint, Invocation};
-use testimony_core::pairing::{Oddities, return_without_call, same_call, two_open_calls};
-use testimony_core::place::index32;
+use testimony_core::vocabulary::{self, Complaint, Invocation};
 use testimony_core::{
-    Answer, CompactHistory, Event, Function, HistoryError, Kind, Model, Order, Origin, Place,
-    Process, ReadError, Value, Warning,
+    Answer, CompactHistory, Drains, Event, Function, HistoryError, Kind, Model, Oddities, Order,
+    Origin, Place, Process, Processes, RankStep, Ranks, ReadError, Value, Warning, Word, Words,
+    index32, return_without_call, same_call, two_open_calls,
 };
 
 use super::batch::{NumberedBatch, Recall};

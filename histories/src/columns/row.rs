@@ -1,9 +1,7 @@
 //! A block of JSON lines, scanned into rows of equal size.
 
-use testimony_core::events::words::Words;
 use testimony_core::json::syntax::LineError;
-use testimony_core::models::word::Word;
-use testimony_core::{Event, Kind, Value};
+use testimony_core::{Event, Kind, Value, Word, Words};
 
 /// The lines of a block, scanned.
 #[derive(Debug, Default)]

@@ -1,10 +1,7 @@
 //! Caches the vocabulary's rules for a model.
 
-use testimony_core::Model;
 use testimony_core::compact::Action;
-use testimony_core::models::row::{Takes, Tells};
-use testimony_core::models::word::Word;
-use testimony_core::pairing::vocabulary;
+use testimony_core::{Model, Takes, Tells, Word, vocabulary};
 
 /// The rules of a model, by word and by action.
 pub(super) struct ModelRules {

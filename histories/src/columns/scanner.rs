@@ -12,9 +12,7 @@ use std::sync::Arc;
 use hashbrown::HashTable;
 use rustc_hash::FxBuildHasher;
 use testimony_core::json::strings::Strings;
-use testimony_core::models::word::Word;
-use testimony_core::place::index32;
-use testimony_core::{Event, Kind, Process, ReadError, Value};
+use testimony_core::{Event, Kind, Process, ReadError, Value, Word, index32};
 
 use crate::columns::row::{Batch, BatchEnd, Datum, EventRow, RowProcess};
 use crate::decode::tokens;

@@ -1,7 +1,6 @@
 //! The lines of a decoded text: whether they are valid, how they end, and whether the last is torn.
 
-use testimony_core::place::ordinal;
-use testimony_core::{Place, ReadError, ReadProblem};
+use testimony_core::{Place, ReadError, ReadProblem, ordinal};
 
 /// The byte that ends the lines of a text. It is `\r` if the first line ends with that alone, as
 /// in the tables that spreadsheets write for old Macs, and else `\n`.

@@ -3,8 +3,7 @@
 use std::borrow::Cow;
 use std::io::Read;
 
-use testimony_core::place::ordinal;
-use testimony_core::{Place, ReadError, ReadProblem};
+use testimony_core::{Place, ReadError, ReadProblem, ordinal};
 
 use crate::decode::relay;
 

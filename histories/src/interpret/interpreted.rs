@@ -7,11 +7,9 @@ mod nameless;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_core::events::words::Words;
-use testimony_core::place::Occurrences;
 use testimony_core::{
-    Contents, Function, Header, Kind, Model, Order, Place, Process, ReadError, ReadProblem,
-    Recording, Value, Warning,
+    Contents, Function, Header, Kind, Model, Occurrences, Order, Place, Process, ReadError,
+    ReadProblem, Recording, Value, Warning, Words,
 };
 
 use super::interpreter::{Interpreter, RecordShape};

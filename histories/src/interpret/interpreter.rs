@@ -5,11 +5,9 @@ mod linked;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use testimony_core::event::Extra;
-use testimony_core::recording::Counted;
 use testimony_core::{
-    Event, Function, Header, Kind, Model, Order, Process, ReadError, ReadProblem, Recording, Value,
-    Warning,
+    Counted, Event, Extra, Function, Header, Kind, Model, Order, Process, ReadError, ReadProblem,
+    Recording, Value, Warning,
 };
 
 use super::extras::Extras;

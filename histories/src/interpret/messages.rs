@@ -5,8 +5,7 @@
 
 use std::sync::Arc;
 
-use testimony_core::recording::Counted;
-use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
+use testimony_core::{Counted, Event, Function, Kind, ReadError, ReadProblem, Value};
 
 use crate::account::ledger::{Ledger, Why};
 use crate::account::words::TRANSACTIONS;

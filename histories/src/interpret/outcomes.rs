@@ -5,10 +5,8 @@ pub(super) mod swaps;
 
 use std::sync::Arc;
 
-use testimony_core::pairing::answers::{indeterminate_member, looks_like_failure};
-use testimony_core::place::{Occurrences, excerpt};
-use testimony_core::recording::Counted;
-use testimony_core::{Event, Function, Kind, Value};
+use testimony_core::answers::{indeterminate_member, looks_like_failure};
+use testimony_core::{Counted, Event, Function, Kind, Occurrences, Value, excerpt};
 
 use super::rules::synonyms::{is_read, looks_up, removes, returns_value_or_null, writes};
 use super::rules::wrappers::Shapes;

@@ -3,8 +3,7 @@
 use std::ops::Range;
 
 use rustc_hash::FxHashMap;
-use testimony_core::place::Occurrences;
-use testimony_core::{ReadError, Recording, Warning};
+use testimony_core::{Occurrences, ReadError, Recording, Warning};
 
 use super::rules::Rules;
 use crate::interpret::packed::{LocatedEvent, Names, Packed, Pair, PairEnd};

@@ -16,7 +16,7 @@ mod versions;
 
 use std::sync::Arc;
 
-use testimony_core::pairing::answers::{denies, is_plain_ack};
+use testimony_core::answers::{denies, is_plain_ack};
 use testimony_core::words::{lists, words};
 use testimony_core::{Event, Function, Kind, Model, Value};
 

@@ -2,8 +2,7 @@
 
 use std::borrow::Cow;
 
-use testimony_core::place::excerpt;
-use testimony_core::{Place, ReadError, ReadProblem};
+use testimony_core::{Place, ReadError, ReadProblem, excerpt};
 
 use crate::parse::{jepsen, porcupine, records, sessions};
 use crate::reading::options::{Format, ReadOptions};

@@ -4,8 +4,9 @@
 //! An event is a line of words with tabs between them: process, type, function, value, and perhaps
 //! an error, which may be free text. The order of lines alone counts.
 
-use testimony_core::place::{excerpt, ordinal};
-use testimony_core::{Columns, Event, Kind, Place, ReadError, ReadProblem, Value, Warning};
+use testimony_core::{
+    Columns, Event, Kind, Place, ReadError, ReadProblem, Value, Warning, excerpt, ordinal,
+};
 
 use crate::decode::lines::{TextLine, lines};
 use crate::interpret::Interpreter;

@@ -4,10 +4,9 @@
 //! failed `cas` did not match, a failed read timed out, and `:info` is unknown. And EDN, one map a
 //! line, of a map from keys to strings in which each key starts as the empty string.
 
-use testimony_core::place::{Occurrences, excerpt, ordinal};
 use testimony_core::{
-    Columns, Event, Function, Header, Kind, Model, Order, Place, ReadError, ReadProblem, Recording,
-    Value, Warning,
+    Columns, Event, Function, Header, Kind, Model, Occurrences, Order, Place, ReadError,
+    ReadProblem, Recording, Value, Warning, excerpt, ordinal,
 };
 
 use crate::parse::edn::{self, Form, FormKind, SyntaxError};

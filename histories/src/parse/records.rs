@@ -22,10 +22,10 @@ mod usual;
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_core::place::Occurrences;
-use testimony_core::recording::Counted;
 use testimony_core::words::{lists, words};
-use testimony_core::{Function, Model, Order, Place, ReadError, ReadProblem, Value, Warning};
+use testimony_core::{
+    Counted, Function, Model, Occurrences, Order, Place, ReadError, ReadProblem, Value, Warning,
+};
 
 use crate::account::ledger::{Ledger, Why};
 use crate::account::words::NO_VALUE;

@@ -24,7 +24,6 @@ pub struct Reading {
 
 /// One statement of a [`Reading`]. It is displayed as its line of TOML.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Entry {
     /// The fields that hold a part. Several fields of the key form it together; of other parts,
     /// the first with a value counts. No field means that the file lacks the part. `a.b` is the
@@ -55,7 +54,6 @@ pub enum Entry {
 
 /// A field's role in an update, other than key or argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Clause {
     /// The value that the key must have for the update to take effect.
     Expected,

@@ -4,7 +4,6 @@ use testimony_core::words::words;
 
 /// A part of a record: of an event, or of a whole operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum Part {
     /// The client that called.
     Process,
@@ -68,7 +67,6 @@ impl Part {
 
 /// The unit of a numeric time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Unit {
     /// `ns`.
     Nanoseconds,

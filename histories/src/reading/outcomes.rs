@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use testimony_core::pairing::answers::is_error_text;
+use testimony_core::answers::is_error_text;
 use testimony_core::words::{code, first, has_any, letters, lists, words};
 use testimony_core::{Event, Function, Kind, Value};
 
@@ -23,7 +23,6 @@ const SYSTEMS: &str = "host leader master primary server peer member replica sha
 
 /// The outcome that a status, an error or a textual answer stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Meaning {
     /// The operation happened.
     Completed,
@@ -279,7 +278,7 @@ pub(crate) fn is_zero(answer: &Value) -> bool {
 
 /// The errors (as keywords, or first in a vector) with which a failed compare-and-set says that a
 /// comparison did not match. The list is closed: to take a refused connection for "not equal" would
-/// manufacture violations. What was compared may be a version: see [`NAMES_THE_VALUE`].
+/// manufacture violations. What was compared may be a version: see `NAMES_THE_VALUE`.
 pub const MISMATCHES: [&str; 7] = [
     NO_MATCH,
     "mismatch",
@@ -292,7 +291,7 @@ pub const MISMATCHES: [&str; 7] = [
 
 /// The [`MISMATCHES`] that clearly refer to the value. The others count as a mismatch only if the
 /// event also reports the value that was found.
-pub const NAMES_THE_VALUE: [&str; 3] = [NO_MATCH, "value-mismatch", "not-equal"];
+pub(crate) const NAMES_THE_VALUE: [&str; 3] = [NO_MATCH, "value-mismatch", "not-equal"];
 
 /// The error that our own EDN has for a compare-and-set that did not match.
 pub(crate) const NO_MATCH: &str = "no-match";

@@ -57,10 +57,10 @@ fn every_history_with_a_verdict_is_read_and_paired() {
         );
         models.insert((path.parent().map(Path::to_path_buf), model));
     }
-    models.retain(|(_, model)| Model::ALL.contains(model));
+    models.retain(|(_, model)| Model::BASIC.contains(model));
     assert_eq!(
         models.len(),
-        2 * Model::ALL.len(),
+        2 * Model::BASIC.len(),
         "each verdict has histories of each model"
     );
 }

@@ -414,14 +414,14 @@ proptest! {
 
     #[test]
     fn histories_that_fit_their_model(
-        bytes in prop::sample::select(Model::ALL.to_vec()).prop_flat_map(fitting)
+        bytes in prop::sample::select(Model::BASIC.to_vec()).prop_flat_map(fitting)
     ) {
         assert_readers_agree(&bytes, &[None]);
     }
 
     #[test]
     fn histories_with_a_wrong_byte(
-        mut bytes in prop::sample::select(Model::ALL.to_vec()).prop_flat_map(fitting),
+        mut bytes in prop::sample::select(Model::BASIC.to_vec()).prop_flat_map(fitting),
         at in any::<prop::sample::Index>(),
         byte in prop_oneof![
             any::<u8>(),

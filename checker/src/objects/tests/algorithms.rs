@@ -232,7 +232,7 @@ fn agrees(
 
 #[test]
 fn an_empty_history_is_linearizable() {
-    for kind in Kind::ALL {
+    for kind in Kind::BASIC {
         let mix = Schedule::of(kind);
         let history = draw(&mix, &mut ChaCha8Rng::seed_from_u64(0));
         let order = decided(&mix, &history).map(|decided| decided.order);

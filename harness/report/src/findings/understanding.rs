@@ -3,8 +3,7 @@
 use serde::Serialize;
 use serde_json::value::Value as Json;
 use testimony_core::compact::{Action, Fate};
-use testimony_core::recording::Counted;
-use testimony_core::{CompactHistory, Contents, Model, Recording, Transactions, Warning};
+use testimony_core::{CompactHistory, Contents, Counted, Model, Recording, Transactions, Warning};
 
 use crate::decision::outcome::RunOutcome;
 use crate::findings::report::Report;

@@ -17,7 +17,6 @@ pub(crate) use queries::{Queries, Query};
 
 /// A read that found nothing, and that the initial state alone does not explain.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct Absence {
     /// The transaction that read.
     pub transaction: u32,

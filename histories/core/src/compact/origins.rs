@@ -11,7 +11,6 @@ use crate::operations::history::Origin;
 /// `index` up with them, so lines and indices are kept as their distance from that number, where
 /// it changes.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Origins {
     line_ahead: Runs<u32>,
     index_ahead: Runs<u64>,
@@ -27,7 +26,6 @@ const NONE: u32 = u32::MAX;
 
 impl Origins {
     /// Records the origin of an event. Events must come in the order of their numbers.
-    #[doc(hidden)]
     pub fn event(&mut self, number: u32, origin: Origin) {
         let index_ahead = origin.index.wrapping_sub(u64::from(number));
         self.line_ahead
@@ -37,7 +35,6 @@ impl Origins {
     }
 
     /// Adds an operation whose call is this event.
-    #[doc(hidden)]
     pub fn call(&mut self, event: u32, time: Option<u64>) {
         self.call.push(event);
         self.call_time.push(time.unwrap_or(0));
@@ -46,7 +43,6 @@ impl Origins {
     }
 
     /// Records this event as the completion of an operation.
-    #[doc(hidden)]
     pub fn end(&mut self, operation: usize, event: u32, time: Option<u64>) {
         self.end[operation] = event;
         self.end_time[operation] = time.unwrap_or(0);
@@ -69,19 +65,16 @@ impl Origins {
     }
 
     /// The line of an operation's call.
-    #[doc(hidden)]
     pub fn line(&self, operation: usize) -> u32 {
         self.line_of(self.call[operation])
     }
 
     /// The line of an event.
-    #[doc(hidden)]
     pub fn line_of(&self, event: u32) -> u32 {
         event.wrapping_add(self.line_ahead.get(event))
     }
 
     /// Splits the events into ranges with consecutive indices. Each comes with its first index.
-    #[doc(hidden)]
     pub fn index_runs(&self, events: u32) -> impl Iterator<Item = (Range<u32>, u64)> + '_ {
         let runs = self.index_ahead.below(events);
         runs.map(|(events, ahead)| {
@@ -109,7 +102,6 @@ impl Origins {
     }
 
     /// Every event's index is its number from now on.
-    #[doc(hidden)]
     pub fn renumber(&mut self) {
         self.index_ahead = Runs::default();
     }

@@ -29,7 +29,6 @@ pub struct Row {
 
 impl Row {
     /// An operation of which nothing but its call is known yet.
-    #[doc(hidden)]
     pub fn begun(placement: Placement, caller: u32) -> Self {
         Row {
             called: 0,

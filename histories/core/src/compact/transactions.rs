@@ -152,7 +152,7 @@ pub struct Key {
 /// Transactions in the order of their calls, in columns of numbers.
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
-    #[doc(hidden)]
+    /// The session and the positions of each transaction.
     pub spans: Vec<Span>,
     pub(crate) fates: Vec<Fate>,
     pub(crate) steps: Vec<Step>,
@@ -170,11 +170,11 @@ pub struct Transactions {
     pub(crate) first_values: FirstValues,
     pub(crate) stand_ins: usize,
     pub(crate) audits: Option<Vec<Operation<Call, Answer>>>,
-    #[doc(hidden)]
+    /// The number of each session's process.
     pub processes: Vec<u64>,
     /// For each session, the first session of the same process.
     pub(crate) clients: Vec<u32>,
-    #[doc(hidden)]
+    /// Where the events of each transaction stand in the file.
     pub origins: Origins,
 }
 

@@ -137,7 +137,6 @@ impl Values {
     }
 
     /// The number of a value, a new one if it has none yet. Maps must be canonical.
-    #[doc(hidden)]
     pub fn intern(&mut self, value: &Value) -> ValueId {
         let Value::Int(integer) = value else {
             let hash = hash(value);
@@ -147,20 +146,18 @@ impl Values {
         self.intern_integer(*integer)
     }
 
-    #[doc(hidden)]
+    /// The id of a value, or [`ValueId::ABSENT`] for none.
     pub fn intern_some(&mut self, value: Option<&Value>) -> ValueId {
         value.map_or(ValueId::ABSENT, |value| self.intern(value))
     }
 
     /// The number of an integer, a new one if it has none yet.
-    #[doc(hidden)]
     pub fn intern_integer(&mut self, integer: i64) -> ValueId {
         let known = self.find_integer(integer);
         known.unwrap_or_else(|| self.add_integer(integer))
     }
 
     /// The number of an integer, if the history has it.
-    #[doc(hidden)]
     pub fn find_integer(&self, integer: i64) -> Option<ValueId> {
         let small = usize::try_from(integer)
             .ok()

@@ -3,10 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use crate::models::function::Function;
 use crate::value::Value;
-
-pub use crate::models::function::Function;
-pub use crate::models::table::Model;
 
 /// The process that an event belongs to. Only clients are judged; a nemesis writes down what it
 /// broke.
@@ -111,13 +109,11 @@ impl Event {
     }
 
     /// Whether the event belongs to a numbered client. Other events are kept, but never judged.
-    #[doc(hidden)]
     pub fn is_of_client(&self) -> bool {
         matches!(self.process, Process::Client(_))
     }
 
     /// Whether the event is a client's invocation.
-    #[doc(hidden)]
     pub fn is_call(&self) -> bool {
         self.kind == Kind::Invoke && self.is_of_client()
     }

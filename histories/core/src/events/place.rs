@@ -14,7 +14,6 @@ pub struct Place {
 
 impl Place {
     /// The place of the byte at `offset` in `text`. O(offset).
-    #[doc(hidden)]
     pub fn of(text: &[u8], offset: usize) -> Self {
         let before = &text[..offset.min(text.len())];
         let lines = memchr::memchr_iter(b'\n', before).count();
@@ -28,10 +27,10 @@ impl Place {
 
 /// How often something occurs in a file, and where first.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct Occurrences {
     /// The line of the first occurrence; 0 if there is none.
     pub line: u32,
+    /// How many occurrences there are.
     pub times: u64,
 }
 
@@ -51,7 +50,6 @@ impl Occurrences {
 }
 
 /// Converts an index from 0 to a line or column number from 1, saturating at `u32::MAX`.
-#[doc(hidden)]
 pub fn ordinal(index: usize) -> u32 {
     u32::try_from(index).unwrap_or(u32::MAX).saturating_add(1)
 }
@@ -66,13 +64,11 @@ impl fmt::Display for Place {
 ///
 /// # Panics
 /// If the index does not fit. A history that long would not fit in memory.
-#[doc(hidden)]
 pub fn index32(index: usize) -> u32 {
     u32::try_from(index).expect("a history holds at most 2^32 events")
 }
 
 /// The beginning of a text, for a message.
-#[doc(hidden)]
 pub fn excerpt(text: &str) -> Box<str> {
     match text.char_indices().nth(40) {
         None => text.into(),

@@ -137,7 +137,7 @@ impl Header {
         self.is_excerpt() || self.get(FIRST_VALUES).is_some()
     }
 
-    #[doc(hidden)]
+    /// Notes that the order of the events is not that of real time.
     pub fn deny_real_time(&mut self) {
         self.set("real-time", Value::Bool(false));
     }

@@ -85,7 +85,6 @@ pub struct Recording {
 
 /// Something odd in a file that does not keep it from being judged.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Warning {
     /// The last line breaks off in the middle; it was dropped.
     TornLastLine {
@@ -265,7 +264,6 @@ pub enum Warning {
 
 /// How a record counts that did not complete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[non_exhaustive]
 pub enum Counted {
     /// The operation did not happen.
     Failed,
@@ -312,7 +310,6 @@ impl Recording {
     }
 
     /// The place of a part of an event, or of the event where that part is absent.
-    #[doc(hidden)]
     pub fn place(&self, event: usize, part: impl Fn(&Columns) -> u32) -> Place {
         let columns = self.columns.get(event).copied().unwrap_or_default();
         let column = match part(&columns) {

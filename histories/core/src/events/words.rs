@@ -8,7 +8,6 @@ use crate::models::word::Word;
 
 /// A set of function names, with one bit for each [`Word`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
 pub struct Words(u64);
 
 impl Words {
@@ -28,6 +27,7 @@ impl Words {
         Words::named(functions.map(Function::name))
     }
 
+    /// Notes that a client called this word.
     pub fn insert(&mut self, word: Word) {
         self.0 |= 1 << word as u32;
     }

@@ -11,8 +11,8 @@ const LINEAR_SEARCH_MAX: usize = 16;
 
 /// Entries in the order of the file, no key twice.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct Entries {
+    /// The keys and their values, in the order of the text.
     pub list: Vec<(Arc<str>, Value)>,
     /// The keys, once there are too many to look through.
     keys: FxHashSet<Arc<str>>,

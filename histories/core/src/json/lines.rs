@@ -49,7 +49,6 @@ impl<'a> EventWriter<'a> {
 }
 
 /// Writes a whole recording.
-#[doc(hidden)]
 pub fn write(recording: &Recording, out: &mut dyn io::Write) -> io::Result<()> {
     let mut writer = EventWriter::new(&recording.header, out);
     let mut raise = Raise::default();
@@ -63,7 +62,6 @@ pub fn write(recording: &Recording, out: &mut dyn io::Write) -> io::Result<()> {
 }
 
 /// Appends the header's line.
-#[doc(hidden)]
 pub fn write_header(out: &mut Vec<u8>, header: &Header) {
     header_object(out, header);
     out.push(b'\n');

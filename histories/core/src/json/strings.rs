@@ -12,7 +12,6 @@ const LENGTH_MAX: usize = 64;
 
 /// The strings seen so far.
 #[derive(Debug, Default)]
-#[doc(hidden)]
 pub struct Strings {
     kept: FxHashSet<Arc<str>>,
 }

@@ -15,25 +15,27 @@ const LOW_SURROGATES: Range<u32> = 0xdc00..0xe000;
 
 /// A problem in a line, and its byte offset.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct LineError {
+    /// The offset of the offending byte in the line.
     pub at: usize,
+    /// What is wrong there.
     pub problem: ReadProblem,
 }
 
-#[doc(hidden)]
+/// The result of parsing a part of a line.
 pub type Parsed<T> = Result<T, LineError>;
 
 /// The text of one line, read up to `at`.
-#[doc(hidden)]
 pub struct JsonSyntax<'a, 's> {
     text: &'a str,
+    /// The offset of the next byte.
     pub at: usize,
     depth: usize,
     strings: &'s mut Strings,
 }
 
 impl<'a, 's> JsonSyntax<'a, 's> {
+    /// Starts at the beginning of `text`.
     pub fn new(text: &'a str, strings: &'s mut Strings) -> Self {
         JsonSyntax {
             text,
@@ -135,6 +137,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
         }
     }
 
+    /// An error at the next byte.
     pub fn error(&self, problem: ReadProblem) -> LineError {
         LineError {
             at: self.at,
@@ -382,6 +385,7 @@ impl<'a, 's> JsonSyntax<'a, 's> {
         Ok(())
     }
 
+    /// Passes over `byte`, or fails and says that `what` was expected.
     #[inline]
     pub fn expect(&mut self, byte: u8, what: &'static str) -> Parsed<()> {
         if self.upcoming() != Some(byte) {
@@ -444,7 +448,7 @@ fn lone_surrogate_error(at: usize) -> LineError {
     }
 }
 
-#[doc(hidden)]
+/// The error for a key that stands twice in one map.
 pub fn duplicate(at: usize, key: &str) -> LineError {
     LineError {
         at,

@@ -4,8 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 /// The function that a client calls. The words of all models; `get`, `set`/`put`, `delete` are read
-/// as `read`, `write`, `remove` where the model is a register or a map. Later versions may add
-/// variants.
+/// as `read`, `write`, `remove` where the model is a register or a map.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Function {
     /// Read a value, a set, a counter, a log.

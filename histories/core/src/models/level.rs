@@ -3,8 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-/// The anomalies that a level forbids, apart from the order of sessions and of real time. May gain
-/// variants.
+/// The anomalies that a level forbids, apart from the order of sessions and of real time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rule {
     /// Adya's PL-1: no cycle of write dependencies.
@@ -50,7 +49,7 @@ struct LevelRow {
 /// Makes the enum and its rows from one list, so that they cannot disagree.
 macro_rules! levels {
     ($($variant:ident = $name:literal, $rule:ident, $precedence:ident;)*) => {
-        /// An isolation level. Later versions may add variants.
+        /// An isolation level.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub enum Level {
             $(#[doc = concat!("`", $name, "`")] $variant,)*

@@ -23,9 +23,8 @@ static SIGNATURES: [[Option<(Takes, Tells)>; Function::VARIANTS]; ROWS.len()] = 
 };
 
 impl Model {
-    /// The first eight models. The length is part of the type, so this array never grows;
-    /// [`Model::all`] has every model.
-    pub const ALL: [Model; 8] = *MODELS.first_chunk().expect("the table never loses a row");
+    /// The eight basic data types, which head the table. The tests can generate histories of each.
+    pub const BASIC: [Model; 8] = *MODELS.first_chunk().expect("the table has these rows");
 
     /// Every model, in the order of the documentation.
     pub const fn all() -> &'static [Model] {
@@ -66,7 +65,7 @@ impl Model {
         self.row().contents
     }
 
-    #[doc(hidden)]
+    /// The model's row in the table of models.
     pub fn row(self) -> &'static ModelRow {
         &ROWS[self as usize]
     }
@@ -79,7 +78,6 @@ impl Model {
 
     /// The function that an event's word names in this model, synonyms resolved.
     #[inline]
-    #[doc(hidden)]
     pub fn function(self, f: &Function) -> Option<Function> {
         let f = match f {
             f if self == Model::Own => return Some(f.clone()),
@@ -95,14 +93,12 @@ impl Model {
 
     /// The argument of a function.
     #[inline]
-    #[doc(hidden)]
     pub fn takes(self, f: &Function) -> Takes {
         self.signature(f).map_or(Takes::Nothing, |(takes, _)| takes)
     }
 
     /// The answer of a function that was called with an argument, or without.
     #[inline]
-    #[doc(hidden)]
     pub fn tells(self, f: &Function, with_argument: bool) -> Tells {
         match self.signature(f) {
             Some((Takes::Optional(Shape::Offset), _)) if with_argument => Tells::Element,

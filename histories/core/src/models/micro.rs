@@ -8,7 +8,7 @@ use crate::value::Value;
 /// The values of keys before the first transaction. Any other key was absent.
 pub type FirstValues = BTreeMap<Value, Value>;
 
-/// The kind of a micro-operation. May gain variants.
+/// The kind of a micro-operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Verb {
     /// `["r", key, answer]`: reads a list or a register.
@@ -164,7 +164,6 @@ pub(crate) fn database_of(key: &Value) -> Option<&Value> {
 
 /// The rows in a list of pairs, or in a map. A map has texts for keys, so `"7"` there is taken
 /// for 7.
-#[doc(hidden)]
 pub fn rows_of(value: &Value) -> Option<Vec<(Value, Value)>> {
     let row = |row: &Value| match row {
         Value::List(pair) if pair.len() == 2 => Some((pair[0].clone(), pair[1].clone())),
@@ -191,7 +190,7 @@ pub(crate) fn encode_rows(rows: impl IntoIterator<Item = (Value, Value)>) -> Val
     )
 }
 
-/// A condition on the value of a row. May gain variants.
+/// A condition on the value of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Predicate {
     /// `true`: matches every row.

@@ -9,7 +9,6 @@ use crate::models::table::Model;
 /// The guarantee that a history of objects is judged by; `docs/reference/promises.md` defines
 /// each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Promise {
     /// One order explains every answer and respects real time.
     Linearizable,

@@ -4,7 +4,6 @@ use crate::models::function::Function;
 use crate::value::Value;
 
 /// Everything that readers and reports need to know about a model.
-#[doc(hidden)]
 pub struct ModelRow {
     pub(crate) contents: Contents,
     /// Each function with its argument and its answer, in the order in which errors list them.
@@ -12,14 +11,13 @@ pub struct ModelRow {
     /// Other words for functions; the scanner must know each as a `Word`.
     pub(crate) synonyms: &'static [(&'static str, Function)],
     /// Whether every call must name a key.
-    #[doc(hidden)]
     pub needs_key: bool,
     /// Whether clients may call `drain`, which pairing unfolds into dequeues.
     pub(crate) drains: bool,
     pub(crate) guess: Guess,
 }
 
-/// The kind of contents that an object of a model holds. Later versions may add variants.
+/// The kind of contents that an object of a model holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Contents {
     /// One value, which updates replace; null at first.
@@ -56,7 +54,6 @@ pub(crate) enum Guess {
 
 /// The argument that a function takes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Takes {
     /// The function takes no argument. A value that is given anyway is ignored.
     Nothing,
@@ -72,7 +69,6 @@ pub enum Takes {
 
 /// The answer that a completed function returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Tells {
     /// The function has no answer that is judged.
     Nothing,
@@ -88,7 +84,6 @@ pub enum Tells {
 
 /// The required type of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Shape {
     /// Anything.
     Any,

@@ -12,8 +12,6 @@ use crate::models::row::{Contents, Guess, ModelRow, Takes, Tells};
 macro_rules! models {
     ($($(#[$doc:meta])* $variant:ident = $name:literal { $($column:tt)* })*) => {
         /// The objects that a history can be checked against.
-        ///
-        /// Later versions may add variants: give a `match` on it a `_` arm.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
         pub enum Model {
             $($(#[$doc])* $variant,)*
@@ -42,7 +40,7 @@ const STORE_WORDS: &[(&str, Function)] = &[
     ("delete", Remove),
 ];
 
-// New rows go last: programs can see the order of the variants.
+// New rows go last, since `Model::BASIC` is the first eight.
 models! {
     /// Read and write.
     Register = "register" {

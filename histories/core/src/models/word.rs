@@ -5,7 +5,7 @@ use crate::models::function::Function;
 /// The functions that some model knows, in its own words or in those of others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-#[doc(hidden)]
+#[expect(missing_docs, reason = "each variant is the word that it spells")]
 pub enum Word {
     Read,
     Write,
@@ -44,6 +44,7 @@ pub enum Word {
 }
 
 impl Word {
+    /// Every word, in the order of the variants.
     pub const ALL: [Word; 33] = [
         Word::Read,
         Word::Write,

@@ -143,24 +143,6 @@ impl<I, O> History<I, O> {
             clients,
         }
     }
-
-    /// Converts the input and the answer of each operation, and stops at the first error. `output`
-    /// also gets the operation's converted input.
-    ///
-    /// # Errors
-    /// The first that `input` or `output` returns.
-    pub fn try_map<J, P, E>(
-        self,
-        mut input: impl FnMut(I) -> Result<J, E>,
-        mut output: impl FnMut(&J, O) -> Result<P, E>,
-    ) -> Result<History<J, P>, E> {
-        let operations = self.operations.into_iter();
-        let operations = operations.map(|op| op.try_map(&mut input, &mut output));
-        Ok(History {
-            operations: operations.collect::<Result<_, E>>()?,
-            clients: self.clients,
-        })
-    }
 }
 
 impl<I, O> Operation<I, O> {
@@ -188,23 +170,13 @@ impl<I, O> Operation<I, O> {
     }
 
     fn map<J, P>(self, input: impl FnOnce(I) -> J, output: impl FnOnce(O) -> P) -> Operation<J, P> {
-        let translated: Result<_, std::convert::Infallible> =
-            self.try_map(|given| Ok(input(given)), |_, told| Ok(output(told)));
-        translated.unwrap_or_else(|never| match never {})
-    }
-
-    fn try_map<J, P, E>(
-        self,
-        input: impl FnOnce(I) -> Result<J, E>,
-        output: impl FnOnce(&J, O) -> Result<P, E>,
-    ) -> Result<Operation<J, P>, E> {
-        let input = input(self.input)?;
+        let input = input(self.input);
         let outcome = match self.outcome {
-            Outcome::Completed(told) => Outcome::Completed(output(&input, told)?),
+            Outcome::Completed(told) => Outcome::Completed(output(told)),
             Outcome::Failed => Outcome::Failed,
             Outcome::Unknown => Outcome::Unknown,
         };
-        Ok(Operation {
+        Operation {
             process: self.process,
             input,
             outcome,
@@ -213,6 +185,6 @@ impl<I, O> Operation<I, O> {
             after: self.after,
             call: self.call,
             end: self.end,
-        })
+        }
     }
 }

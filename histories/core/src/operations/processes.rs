@@ -17,7 +17,6 @@ use crate::operations::history::Clients;
 
 /// The state of each process while a history is built.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Processes {
     /// Whether a process that goes on after an unknown outcome is still the same.
     lasting: bool,
@@ -42,29 +41,22 @@ struct Life {
 
 /// The state of a process since its last unknown outcome.
 #[derive(Clone, Copy, Debug, Default)]
-#[doc(hidden)]
 pub struct State {
     /// The index of the process's current incarnation, once it has called.
-    #[doc(hidden)]
     pub code: u32,
     /// The process's open operation.
-    #[doc(hidden)]
     pub open: Option<u32>,
     /// The last operation of the process that is known to have taken effect.
-    #[doc(hidden)]
     pub completed: Option<u32>,
 }
 
 /// The process that called.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Caller {
     /// The index of the process's incarnation, dense from 0. Each unknown outcome ends an
     /// incarnation.
-    #[doc(hidden)]
     pub code: u32,
     /// Whether the caller counts as a new process, because an earlier call had an unknown outcome.
-    #[doc(hidden)]
     pub later: bool,
 }
 

@@ -6,7 +6,6 @@ use crate::value::Value;
 use crate::words::{code, has_any, letters, lists, words};
 
 /// Whether an answer says no more than that all went well.
-#[doc(hidden)]
 pub fn is_plain_ack(answer: &Value) -> bool {
     match answer {
         Value::Null => true,
@@ -21,7 +20,6 @@ pub fn is_plain_ack(answer: &Value) -> bool {
 }
 
 /// Whether the answer of an update says that it did not happen, or may not have.
-#[doc(hidden)]
 pub fn denies(answer: &Value) -> bool {
     match answer {
         Value::Bool(truth) => !truth,
@@ -33,7 +31,6 @@ pub fn denies(answer: &Value) -> bool {
 }
 
 /// The member with which a record says that the outcome is unknown.
-#[doc(hidden)]
 pub fn indeterminate_member(answer: &Value) -> Option<&Arc<str>> {
     let Value::Map(members) = answer else {
         return None;
@@ -51,7 +48,6 @@ pub fn indeterminate_member(answer: &Value) -> Option<&Arc<str>> {
 }
 
 /// Whether an answer is an error's text in the place of a value.
-#[doc(hidden)]
 pub fn is_error_text(answer: &str) -> bool {
     let parts =
         "timeout timedout deadline error fail refused reset unavailable abort cancel unknown";
@@ -59,7 +55,6 @@ pub fn is_error_text(answer: &str) -> bool {
 }
 
 /// Whether a word has the look of a failure, which may or may not be certain.
-#[doc(hidden)]
 pub fn looks_like_failure(word: &str) -> bool {
     let parts = "fail error abort reject denied conflict rollback rolledback invalid refuse";
     let negates = words(word)

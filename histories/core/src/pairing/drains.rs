@@ -30,7 +30,6 @@ type Op = Operation<Call, Answer>;
 /// The ascending numbers of the operations that are drains. Until they are expanded, each is one
 /// operation whose answer lists the elements that it took.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Drains(Vec<u32>);
 
 impl Drains {

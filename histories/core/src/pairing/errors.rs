@@ -16,7 +16,6 @@ pub struct HistoryError {
 
 /// The reason why an event is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum HistoryProblem {
     /// A function that the model lacks.
     #[error("the model {model} has no function {f:?}; it has {known}")]

@@ -18,7 +18,6 @@ use crate::operations::history::Position;
 
 /// Operations in the making, to which ranks are given. Operations are numbered in the order of
 /// their calls.
-#[doc(hidden)]
 pub trait Ranked {
     /// Gives an operation the rank of its call. Operations are given theirs in order.
     fn set_called(&mut self, operation: u32, position: Position);
@@ -75,7 +74,6 @@ impl Ranked for Vec<Span> {
 
 /// Gives ranks to the events of a history one by one.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
 pub struct Ranks {
     next: Position,
     /// The time of the current run of simultaneous events.
@@ -97,7 +95,6 @@ struct UnrankedReturn {
 
 /// The call or the return of an operation.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub enum RankStep {
     /// An operation is called.
     Call {

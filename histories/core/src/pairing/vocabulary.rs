@@ -14,14 +14,13 @@ use crate::models::table::Model;
 use crate::pairing::errors::HistoryProblem;
 use crate::value::Value;
 
-#[doc(hidden)]
 pub use misplaced::{is_unjudged, misplaced};
 
 /// A problem, and the part of the event that has it.
-#[doc(hidden)]
 pub struct Complaint {
     /// Selects the column of the faulty part.
     pub part: fn(&Columns) -> u32,
+    /// What is wrong with that part.
     pub problem: HistoryProblem,
 }
 
@@ -32,7 +31,6 @@ impl Complaint {
 }
 
 /// The invocation that a completion must match.
-#[doc(hidden)]
 pub struct Invocation<'a> {
     /// The function as the invocation spells it, before synonyms are resolved.
     pub f: &'a Function,
@@ -49,7 +47,6 @@ const AT_VALUE: fn(&Columns) -> u32 = |columns| columns.value;
 const AT_RESULT: fn(&Columns) -> u32 = |columns| columns.result;
 
 /// Whether the value of a completion says nothing about its invocation's argument.
-#[doc(hidden)]
 pub fn is_silent(f: &Function, with_argument: bool) -> bool {
     match f {
         Function::Read | Function::Contains | Function::Remove => !with_argument,
@@ -60,7 +57,6 @@ pub fn is_silent(f: &Function, with_argument: bool) -> bool {
 }
 
 /// The call that an invocation makes, in canonical words.
-#[doc(hidden)]
 pub fn call(model: Model, event: &Event) -> Result<Call, Complaint> {
     if model == Model::Own {
         return Ok(own::call(event));
@@ -124,7 +120,6 @@ pub(crate) fn steps(number: &Value, by: i64) -> Option<Value> {
 
 /// Extracts the answer from an `ok` completion. The model says which field holds the answer to this
 /// call, and which shape it has. Fails if a required field is missing, or if the shape is wrong.
-#[doc(hidden)]
 pub fn answer(model: Model, call: &Call, event: &Event) -> Result<Answer, Complaint> {
     if model == Model::Own {
         return own::answer(call, event);

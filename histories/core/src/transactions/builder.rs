@@ -31,8 +31,8 @@ impl Mistake {
 
 /// Builds [`Transactions`] step by step.
 #[derive(Default)]
-#[doc(hidden)]
 pub struct ColumnBuilder {
+    /// The columns so far.
     pub history: Transactions,
     /// The number of each key, indexed by the value id of its name.
     numbers: Vec<u32>,

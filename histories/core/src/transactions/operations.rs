@@ -40,41 +40,19 @@ impl Transactions {
         })
     }
 
-    /// The transactions of a history of the model `txn`, whose registers start as `initial`.
+    /// The transactions of a history of the model `txn`, with the initial values of its header.
     ///
     /// # Errors
     /// Names the line of the first event that makes no history of transactions.
-    pub fn of_history(
-        history: &RecordedHistory,
-        initial: Option<&Value>,
-    ) -> Result<Self, HistoryError> {
-        let header = Header {
-            initial: initial.cloned(),
-            ..Header::default()
-        };
-        Transactions::under(&header, history)
-    }
-
-    /// Like [`Transactions::of_history`], with the initial values that a header states.
-    ///
-    /// # Errors
-    /// Names the line of the first event that makes no history of transactions.
-    pub fn under(header: &Header, history: &RecordedHistory) -> Result<Self, HistoryError> {
+    pub fn of_history(header: &Header, history: &RecordedHistory) -> Result<Self, HistoryError> {
         decode_history(history, header).map_err(on_its_line)
     }
 
-    /// Transactions in the order of their calls, in columns. Their values must be canonical.
+    /// Transactions in the order of their calls, in columns, for keys that start with these values.
+    /// All values must be canonical.
     ///
     /// # Errors
     /// Names the line of the first mistake of the workload, such as an element appended twice.
-    pub fn of(transactions: &[Transaction]) -> Result<Self, HistoryError> {
-        Transactions::starting_as(&FirstValues::new(), transactions)
-    }
-
-    /// Like [`Transactions::of`], for keys that start with these values.
-    ///
-    /// # Errors
-    /// Names the line of the first mistake of the workload.
     pub fn starting_as(
         first_values: &FirstValues,
         transactions: &[Transaction],

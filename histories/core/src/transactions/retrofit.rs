@@ -22,7 +22,6 @@ use crate::value::Value;
 /// gives to keys, and for an excerpt, which starts in the middle of a run.
 ///
 /// Returns `None` for an unusual or invalid history, which the general reader then has to read.
-#[doc(hidden)]
 pub fn finish(mut builder: ColumnBuilder, header: &Header) -> Option<Transactions> {
     let mut corrections = corrections_for_all_keys(&builder.history);
     let has_deletes = corrections.iter().any(|key| key.is_deleted);

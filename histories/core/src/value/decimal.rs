@@ -86,7 +86,6 @@ impl fmt::Display for Decimal {
 }
 
 /// A decimal number in billionths; more than nine digits behind the point are cut off.
-#[doc(hidden)]
 pub fn billionths(text: &str) -> Option<i128> {
     if let Some(text) = text.strip_prefix('-') {
         return billionths_from_0(text).map(|number| -number);

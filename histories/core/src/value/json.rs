@@ -30,7 +30,6 @@ pub(crate) fn value(out: &mut Vec<u8>, given: &Value) {
 }
 
 /// Appends a quoted string.
-#[doc(hidden)]
 pub fn string(out: &mut Vec<u8>, text: &str) {
     out.push(b'"');
     let mut rest = text.as_bytes();
@@ -75,7 +74,6 @@ pub(crate) fn list<T>(out: &mut Vec<u8>, items: &[T], mut write: impl FnMut(&mut
 }
 
 /// Appends a number.
-#[doc(hidden)]
 pub fn number(out: &mut Vec<u8>, given: impl std::fmt::Display) {
     append(out, format_args!("{given}"));
 }

@@ -1,11 +1,8 @@
 //! Decodes unambiguous rows directly, so that they need not be read again as whole events.
 
-use testimony_core::Kind;
+use testimony_core::answers::denies;
 use testimony_core::compact::{self, Action, Fate, Placement as DecodedCall, ValueId, Values};
-use testimony_core::models::row::{Shape, Takes, Tells};
-use testimony_core::models::word::Word;
-use testimony_core::pairing::answers::denies;
-use testimony_core::pairing::vocabulary;
+use testimony_core::{Kind, Shape, Takes, Tells, Word, vocabulary};
 
 use super::ColumnPairing;
 use crate::columns::batch::NumberedBatch;

@@ -4,8 +4,8 @@
 
 use std::ops::Range;
 
+use testimony_core::answers::{is_error_text, looks_like_failure};
 use testimony_core::json::strings::Strings;
-use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
 use testimony_core::{Event, Function, Kind, Micro, Process, Value, Verb};
 
 use crate::decode::tokens;

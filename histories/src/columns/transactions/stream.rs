@@ -4,12 +4,9 @@ use std::io::{self, Read};
 
 use testimony_core::compact::Fate;
 use testimony_core::json::strings::Strings;
-use testimony_core::operations::processes::Processes;
-use testimony_core::pairing::ranks::{RankStep, Ranks};
-use testimony_core::transactions::builder::ColumnBuilder;
-use testimony_core::transactions::retrofit;
 use testimony_core::{
-    CompactHistory, Event, Header, Kind, Micro, Model, Order, Origin, Value, Verb, Warning,
+    ColumnBuilder, CompactHistory, Event, Header, Kind, Micro, Model, Order, Origin, Processes,
+    RankStep, Ranks, Value, Verb, Warning, retrofit,
 };
 
 use super::lines::{ClientLine, Line, MicroOperation, Scanned};

@@ -3,8 +3,7 @@
 use std::fmt::Write;
 use std::time::Duration;
 
-use testimony_core::place::excerpt;
-use testimony_core::{Event, Kind, Process, Value};
+use testimony_core::{Event, Kind, Process, Value, excerpt};
 
 use crate::account::Example;
 use crate::interpret::file_statistics::FileStatistics;

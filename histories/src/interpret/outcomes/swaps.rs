@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use testimony_core::pairing::answers::denies;
+use testimony_core::answers::denies;
 use testimony_core::{Event, Kind, Value};
 
 use super::{SuggestedOutcome, has_succeeded};

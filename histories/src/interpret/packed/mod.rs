@@ -8,8 +8,7 @@ mod sequences;
 mod tape;
 
 use rustc_hash::FxHashMap;
-use testimony_core::place::index32;
-use testimony_core::{Columns, Event, Kind, Place, Process, ReadError};
+use testimony_core::{Columns, Event, Kind, Place, Process, ReadError, index32};
 
 use crate::reading::recording_builder::Latest;
 pub(crate) use sequences::NAMELESS;

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use testimony_core::models::row::{Shape, Tells};
 use testimony_core::{
-    Contents, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Value,
+    Contents, Event, Function, Kind, Model, Place, ReadError, ReadProblem, Shape, Tells, Value,
 };
 
 use crate::interpret::packed::{LocatedEvent, Pair};

@@ -3,8 +3,7 @@
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashMap;
-use testimony_core::models::row::{Shape, Takes};
-use testimony_core::{Contents, Event, Function, Kind, Model, Value};
+use testimony_core::{Contents, Event, Function, Kind, Model, Shape, Takes, Value};
 
 use crate::interpret::packed::Pair;
 

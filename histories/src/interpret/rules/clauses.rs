@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use testimony_core::pairing::answers::{denies, is_plain_ack};
+use testimony_core::answers::{denies, is_plain_ack};
 use testimony_core::{Event, Function, Kind, Model, Value};
 
 use super::roles::{Role, is_blank, previous_within};

@@ -6,8 +6,7 @@
 
 use std::sync::Arc;
 
-use testimony_core::place::excerpt;
-use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value};
+use testimony_core::{Event, Function, Kind, ReadError, ReadProblem, Value, excerpt};
 
 use super::synonyms::{looks_up, returns_value_or_null};
 use crate::interpret::packed::{LocatedEvent, Packed};

@@ -1,6 +1,6 @@
 //! The role in an update that a field's name suggests, and the field's values on updates.
 
-use testimony_core::pairing::answers::is_plain_ack;
+use testimony_core::answers::is_plain_ack;
 use testimony_core::words::{lists, words};
 use testimony_core::{Function, Value};
 

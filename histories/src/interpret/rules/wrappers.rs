@@ -253,7 +253,7 @@ fn is_value_member(name: &str) -> bool {
 
 /// Raises a doubt for each member of an answer, offering to read that member as the value.
 fn ask_which_member_is_value(answer: &AnswerAt, members: Vec<Arc<str>>, ledger: &mut Ledger) {
-    let excerpt = testimony_core::place::excerpt(&answer.value.to_string());
+    let excerpt = testimony_core::excerpt(&answer.value.to_string());
     for member in members {
         let question = format!("the answer {excerpt} has the shape of no written value");
         let otherwise = Entry::Unwrap(member);

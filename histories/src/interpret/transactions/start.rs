@@ -1,8 +1,9 @@
 //! How a file of transactions starts: with Elle's first rows, or in the middle of a history.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::models::micro::rows_of;
-use testimony_core::{Event, FirstValues, Function, Kind, Micro, Process, Recording, Value, Verb};
+use testimony_core::{
+    Event, FirstValues, Function, Kind, Micro, Process, Recording, Value, Verb, rows_of,
+};
 
 use super::rows::keep_events;
 use super::{is_nemesis, split_key, unused_event_indices, without_answers};

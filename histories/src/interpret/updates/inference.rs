@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use testimony_core::pairing::answers::looks_like_failure;
+use testimony_core::answers::looks_like_failure;
 use testimony_core::words::words;
 use testimony_core::{Function, Kind, Model, ReadError, Value};
 

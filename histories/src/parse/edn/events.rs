@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use testimony_core::json::entries::Entries;
 use testimony_core::json::strings::Strings;
-use testimony_core::place::excerpt;
-use testimony_core::{Event, Function, Kind, Process, ReadProblem, Value, Verb};
+use testimony_core::{Event, Function, Kind, Process, ReadProblem, Value, Verb, excerpt};
 
 use super::syntax::{EdnSyntax, Form, FormKind, Parsed, SyntaxError};
 use crate::account::ledger::Ledger;

@@ -2,8 +2,7 @@
 //! numbers, keywords, plain strings and pairs of those. Other maps go to the general parser.
 
 use testimony_core::json::strings::Strings;
-use testimony_core::place::index32;
-use testimony_core::{Function, Kind, Process, Value};
+use testimony_core::{Function, Kind, Process, Value, index32};
 
 use crate::decode::tokens;
 use crate::interpret::packed::LocatedEvent;

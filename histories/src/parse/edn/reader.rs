@@ -1,9 +1,9 @@
 //! A whole file of EDN: maps, bare or in a vector or list.
 
 use testimony_core::json::strings::Strings;
-use testimony_core::place::ordinal;
 use testimony_core::{
     Columns, Event, Function, Header, Kind, Order, Place, Process, ReadError, ReadProblem, Value,
+    ordinal,
 };
 
 use super::events::{self, EdnVocabulary, Offsets, ParsedEvent};

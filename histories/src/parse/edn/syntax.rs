@@ -6,9 +6,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use testimony_core::json::entries::Entries;
-use testimony_core::place::excerpt;
-use testimony_core::value::DEPTH_MAX;
-use testimony_core::{ReadProblem, Value};
+use testimony_core::{DEPTH_MAX, ReadProblem, Value, excerpt};
 
 /// A problem in a text, and its byte offset.
 #[derive(Debug)]

@@ -5,8 +5,7 @@
 
 use std::io;
 
-use testimony_core::json::lines;
-use testimony_core::value::json;
+use testimony_core::json::{self, lines};
 use testimony_core::{Event, Function, Kind, Micro, Order, Process, Recording, Value};
 
 use super::{EQUAL_TIMES, HEADER};

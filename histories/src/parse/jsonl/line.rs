@@ -6,8 +6,9 @@ use std::sync::Arc;
 use testimony_core::json::entries::Entries;
 use testimony_core::json::strings::Strings;
 use testimony_core::json::syntax::{JsonSyntax, LineError, Parsed, duplicate};
-use testimony_core::place::{excerpt, ordinal};
-use testimony_core::{Columns, Event, Function, Header, Kind, Model, Process, ReadProblem, Value};
+use testimony_core::{
+    Columns, Event, Function, Header, Kind, Model, Process, ReadProblem, Value, excerpt, ordinal,
+};
 
 /// An event and where its parts stand.
 pub(crate) struct EventLine {

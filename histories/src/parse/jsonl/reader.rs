@@ -2,8 +2,7 @@
 
 use testimony_core::json::strings::Strings;
 use testimony_core::json::syntax::{LineError, Parsed};
-use testimony_core::place::ordinal;
-use testimony_core::{Header, Order, Place, ReadError, ReadProblem, Recording, Warning};
+use testimony_core::{Header, Order, Place, ReadError, ReadProblem, Recording, Warning, ordinal};
 
 use super::line::{self, EventLine};
 use crate::reading::options::ReadOptions;

@@ -1,8 +1,6 @@
 //! Times as people write them: numbers in one unit for the whole file, or dates.
 
-use testimony_core::place::excerpt;
-use testimony_core::value::decimal::billionths;
-use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning, billionths, excerpt};
 
 use crate::account::ledger::Ledger;
 use crate::account::{Concern, Doubt};

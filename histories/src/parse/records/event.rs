@@ -2,9 +2,10 @@
 
 pub(super) mod call_links;
 
-use testimony_core::pairing::answers::looks_like_failure;
-use testimony_core::place::excerpt;
-use testimony_core::{Event, Function, Kind, Model, Process, ReadError, ReadProblem, Value};
+use testimony_core::answers::looks_like_failure;
+use testimony_core::{
+    Event, Function, Kind, Model, Process, ReadError, ReadProblem, Value, excerpt,
+};
 
 use super::RecordCollector;
 use super::record::Record;

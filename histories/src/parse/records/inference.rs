@@ -1,7 +1,7 @@
 //! Infers from the first records of a file what the names of its fields do not tell.
 
 use rustc_hash::FxHashSet;
-use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::answers::{is_error_text, looks_like_failure};
 use testimony_core::{Function, Value};
 
 use super::event::invokes;

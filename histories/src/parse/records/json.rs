@@ -5,8 +5,7 @@ use std::ops::Range;
 
 use testimony_core::json::strings::Strings;
 use testimony_core::json::syntax::{JsonSyntax, LineError, duplicate};
-use testimony_core::place::excerpt;
-use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning, excerpt};
 
 use super::RecordCollector;
 use super::layout::{Field, Layout};

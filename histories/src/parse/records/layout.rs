@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use testimony_core::place::index32;
-use testimony_core::{Function, Model, Place, Value};
+use testimony_core::{Function, Model, Place, Value, index32};
 
 use super::record::{self, Cell, Record};
 use crate::account::DraftReading;

@@ -1,6 +1,6 @@
 //! Records of whole operations, each with its start and its end.
 
-use testimony_core::pairing::answers::is_plain_ack;
+use testimony_core::answers::is_plain_ack;
 use testimony_core::{
     Columns, Event, Function, Kind, Model, Place, Process, ReadError, ReadProblem, Value,
 };

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
+use testimony_core::answers::{is_error_text, looks_like_failure};
 use testimony_core::{Function, Value, Warning};
 
 use super::layout::Layout;

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use testimony_core::event::Extra;
-use testimony_core::place::excerpt;
-use testimony_core::{Columns, Function, Place, Process, ReadError, ReadProblem, Value};
+use testimony_core::{
+    Columns, Extra, Function, Place, Process, ReadError, ReadProblem, Value, excerpt,
+};
 
 use super::clock::Moment;
 use super::layout::Layout;

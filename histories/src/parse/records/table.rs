@@ -10,8 +10,7 @@ pub(crate) mod writer;
 use std::borrow::Cow;
 
 use testimony_core::json::strings::Strings;
-use testimony_core::place::{excerpt, ordinal};
-use testimony_core::{Place, ReadError, ReadProblem, Value, Warning};
+use testimony_core::{Place, ReadError, ReadProblem, Value, Warning, excerpt, ordinal};
 
 use super::RecordCollector;
 use super::layout::{Layout, lacking};

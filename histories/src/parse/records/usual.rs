@@ -6,8 +6,8 @@
 
 use std::sync::Arc;
 
+use testimony_core::answers::{is_error_text, looks_like_failure};
 use testimony_core::json::strings::Strings;
-use testimony_core::pairing::answers::{is_error_text, looks_like_failure};
 use testimony_core::{Columns, Event, Function, Kind, Place, Process, ReadError, Value};
 
 use super::RecordCollector;

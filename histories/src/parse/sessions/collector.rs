@@ -1,10 +1,9 @@
 //! Collects the transactions of sessions, and makes events of them.
 
 use rustc_hash::FxHashSet;
-use testimony_core::place::{excerpt, ordinal};
 use testimony_core::{
     Columns, Event, Function, Kind, Micro, Model, Order, Place, Process, ReadError, ReadProblem,
-    Recording, Value, Verb,
+    Recording, Value, Verb, excerpt, ordinal,
 };
 
 use crate::reading::options::Format;

@@ -94,13 +94,13 @@ impl HistoryFile {
         if self.beginning == Beginning::Any {
             history = with_deletes(history);
         }
-        Transactions::under(&self.recording.header, &history).map_err(|error| {
+        Transactions::of_history(&self.recording.header, &history).map_err(|error| {
             // Read the file again as events, which know the column at which the error is.
             let recording = self
                 .source
                 .bytes()
                 .ok()
-                .and_then(|bytes| self.settings.read(&bytes).ok());
+                .and_then(|bytes| testimony_history::read(&bytes, &self.read_options).ok());
             let placed =
                 recording.and_then(|recording| Transactions::of_recording(&recording).err());
             placed

@@ -21,7 +21,6 @@ use crate::value::Value;
 ///
 /// An example is a `contains` with its answer under `value` instead of `result`. Ignoring that
 /// answer could let a broken system pass.
-#[doc(hidden)]
 pub fn misplaced(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Complaint> {
     let call = invocation.call;
     // An update may also be recorded as `ok` while its answer says that it failed.
@@ -101,7 +100,6 @@ fn denial(model: Model, invocation: &Invocation<'_>, event: &Event) -> Option<Co
 }
 
 /// Whether a completion has an informative answer that the model does not judge.
-#[doc(hidden)]
 pub fn is_unjudged(
     tells: Tells,
     value: Option<&Value>,

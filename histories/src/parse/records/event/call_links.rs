@@ -1,8 +1,7 @@
 //! Completions that do not repeat their call: they name only its id, or only its client.
 
 use rustc_hash::{FxHashMap, FxHashSet};
-use testimony_core::place::excerpt;
-use testimony_core::{Function, ReadError, ReadProblem, Value};
+use testimony_core::{Function, ReadError, ReadProblem, Value, excerpt};
 
 use super::{EventWord, invokes};
 use crate::parse::records::record::Record;
