@@ -8,6 +8,7 @@ use anyhow::{Result, ensure};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value as Json;
 use testimony_engine::LabKind;
+use testimony_history::{decode, validated};
 
 use super::Results;
 use crate::campaign::account::Account;
@@ -61,8 +62,9 @@ impl Results {
     /// Parses a results file of this release or an older one, and refuses it if its counts do not
     /// add up.
     pub(crate) fn from_json(json: &[u8]) -> Result<Self> {
-        let json = as_utf8(json);
-        let mut file: ResultsFile = serde_json::from_slice(&json)?;
+        // PowerShell's `>` writes UTF-16.
+        let json = decode(json, None);
+        let mut file: ResultsFile = serde_json::from_str(validated(&json)?)?;
         let accounts = file.take_validated_accounts()?;
 
         let mut results = Results {
@@ -112,13 +114,4 @@ impl ResultsFile {
         }
         Ok(accounts)
     }
-}
-
-/// Converts a file to plain UTF-8. PowerShell's `>` writes UTF-16, and some editors add a byte
-/// order mark.
-fn as_utf8(bytes: &[u8]) -> std::borrow::Cow<'_, [u8]> {
-    let Some(wide) = bytes.strip_prefix(b"\xff\xfe") else {
-        return bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes).into();
-    };
-    String::from_utf16le_lossy(wide).into_bytes().into()
 }
