@@ -328,8 +328,16 @@ impl Conductor {
             Signal::Started => self.start(),
             Signal::Woke => self.clear_expired_timer(),
             Signal::Replied {
-                process, ending, ..
-            } => return self.replied(process, &ending).into_iter().collect(),
+                process,
+                call,
+                ending,
+                is_misread,
+            } => {
+                if is_misread {
+                    tally::misread(&mut self.summary, &call, &ending);
+                }
+                return self.replied(process, &ending).into_iter().collect();
+            }
             Signal::Injected { injection } => self.on_fault_injected(injection),
             Signal::InjectFailed { injection, reason } => {
                 return self.injections.inject_failed(injection, &reason, self.now);

@@ -21,7 +21,7 @@ mod template;
 
 pub use access::{ClientProgram, Connection};
 pub(crate) use answers::status_in;
-pub use answers::{Answers, Condition, Heard, Meaning, Place, is_misread};
+pub use answers::{Answers, Condition, Heard, Meaning, Place};
 pub use api::Operation;
 pub use description::Description;
 pub use external::{Aim, Endpoint, External, UserFault};

@@ -66,6 +66,8 @@ pub enum Signal {
         call: Call,
         /// The call's outcome.
         ending: Ending,
+        /// Whether a node answered, but not in the shape that the scenario describes.
+        is_misread: bool,
     },
     /// The injection was seen to be in effect. For an instant fault: that it has taken effect.
     Injected {

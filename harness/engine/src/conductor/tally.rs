@@ -4,7 +4,6 @@ use testimony_core::{Call, Ending};
 
 use crate::plan::Plan;
 use crate::recording::summary::{Misread, RunSummary};
-use crate::scenario;
 
 /// The summary of a run that has not begun.
 pub(super) fn blank(plan: &Plan) -> RunSummary {
@@ -46,9 +45,11 @@ pub(super) fn ended(summary: &mut RunSummary, call: &Call, ending: &Ending) {
     {
         summary.cas_swapped += 1;
     }
-    if let Ending::Fail(error) | Ending::Info(error) = ending
-        && scenario::is_misread(error)
-    {
+}
+
+/// Counts an answer that the client could not decode.
+pub(super) fn misread(summary: &mut RunSummary, call: &Call, ending: &Ending) {
+    if let Ending::Fail(error) | Ending::Info(error) = ending {
         let first = || Misread {
             answers: 0,
             first: error.to_string(),

@@ -129,19 +129,18 @@ impl Place {
 
     /// The message for an answer that has nothing at this place.
     pub fn missing_in(&self, heard: &Heard) -> String {
-        self.error_message(heard, Misreading::Nothing.code())
+        self.error_message(heard, "the answer has nothing at ")
     }
 
     /// The message for an answer that has an object around the value at this place. The object
     /// would pass for a value that was never written, and a correct system would be accused.
     pub fn too_much_in(&self, heard: &Heard) -> String {
-        self.error_message(heard, Misreading::TooMuch.code())
+        self.error_message(heard, "the answer has more than a value at ")
     }
 
     /// The message for an answer whose value at this place has the wrong shape.
     pub fn unlike_in(&self, heard: &Heard, shape: &str) -> String {
-        let code = Misreading::OtherShape.code();
-        self.error_message(heard, &format!("{code}{shape} at "))
+        self.error_message(heard, &format!("the answer should have {shape} at "))
     }
 
     fn error_message(&self, heard: &Heard, what: &str) -> String {
@@ -153,39 +152,9 @@ impl Place {
     }
 }
 
-/// A way in which an answer is not as the scenario says.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Misreading {
-    Nothing,
-    TooMuch,
-    OtherShape,
-}
-
-impl Misreading {
-    /// How the call's error begins. An ending and a history hold nothing but that error, so these
-    /// are codes of a stored format, and must not be reworded.
-    fn code(self) -> &'static str {
-        match self {
-            Misreading::Nothing => "the answer has nothing at ",
-            Misreading::TooMuch => "the answer has more than a value at ",
-            Misreading::OtherShape => "the answer should have ",
-        }
-    }
-}
-
 /// The HTTP status that a recorded error has for its code, such as `status-503`.
 pub(crate) fn status_in(error: &str) -> Option<u16> {
     error.strip_prefix("status-")?.parse().ok()
-}
-
-/// Whether a recorded error says that an answer is not as the user says.
-pub fn is_misread(error: &str) -> bool {
-    let all = [
-        Misreading::Nothing,
-        Misreading::TooMuch,
-        Misreading::OtherShape,
-    ];
-    all.iter().any(|kind| error.starts_with(kind.code()))
 }
 
 /// The first 80 characters of a body, for an error message.

@@ -228,7 +228,7 @@ fn an_answer_without_what_it_should_have_is_shown_shortened() {
     let place = Place::Pointer("/value".to_owned());
     let said = place.missing_in(&Heard::new(200, long));
     assert!(
-        is_misread(&said) && said.contains("/value: {\"val\""),
+        said.starts_with("the answer has nothing at /value: {\"val\""),
         "{said}"
     );
     assert!(said.ends_with("é…") && said.chars().count() < 120, "{said}");

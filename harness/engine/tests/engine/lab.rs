@@ -382,6 +382,7 @@ impl<'a> Lab<'a> {
                     process,
                     call,
                     ending,
+                    is_misread: false,
                 });
             }
             Happening::Injected(injection) => self.injected(injection),

@@ -65,6 +65,7 @@ fn conduct(kind: WorkloadKind, aborts: fn(&[Step]) -> bool) -> (RunSummary, Stor
                         process,
                         call,
                         ending,
+                        is_misread: false,
                     });
                 }
                 Command::WakeAt(time) => wake = time,

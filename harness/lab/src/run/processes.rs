@@ -214,20 +214,20 @@ impl Task {
                 self.await_late_dequeue(call, reply, late_reply, overdue_dequeues)
                     .await;
             } else {
-                self.complete(&node, call, reply);
+                self.complete(&node, call, reply, client.has_misread());
             }
         }
     }
 
     /// Records the end of a call to `node`, and reports it to the triggers and the run loop.
-    fn complete(&self, node: &NodeName, call: Call, reply: Reply) {
+    fn complete(&self, node: &NodeName, call: Call, reply: Reply, is_misread: bool) {
         let process = self.process;
         self.recorder.complete(process.0, &call, &reply);
         if let (Some(events), Ending::Ok(_)) = (&self.events, &reply.ending) {
             let answering = reply.node.as_deref().unwrap_or(node.as_str());
             events.report(answering, NodeEvent::Answer);
         }
-        self.report(call, reply.ending);
+        self.report(call, reply.ending, is_misread);
     }
 
     /// Reports a dequeue as timed out, but keeps it open in the history until its late reply. That
@@ -242,7 +242,8 @@ impl Task {
     ) {
         // The end of the run waits until this lock is released.
         let _waiting = overdue_dequeues.waiting.try_read();
-        self.report(call.clone(), reply.ending.clone());
+        let is_misread = false;
+        self.report(call.clone(), reply.ending.clone(), is_misread);
 
         // Dropping this records the call's end, also if the run stops the task during the wait.
         let mut completion = Completion {
@@ -256,13 +257,14 @@ impl Task {
         }
     }
 
-    fn report(&self, call: Call, ending: Ending) {
+    fn report(&self, call: Call, ending: Ending, is_misread: bool) {
         let process = self.process;
         // The send fails only if the run loop has ended, and then the run is over.
         let _ = self.signals.send(Signal::Replied {
             process,
             call,
             ending,
+            is_misread,
         });
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use testimony_core::{Event, Function, Kind, Process, Value};
-use testimony_engine::scenario::{RAW_ANSWER, is_misread};
+use testimony_engine::scenario::RAW_ANSWER;
 
 use crate::scene::nemesis::extra_field;
 use crate::words::phrase;
@@ -193,9 +193,10 @@ fn kind(event: &Event) -> String {
         .error
         .as_ref()
         .map_or_else(|| "(not told)".to_owned(), text);
-    match error.split_once(": ") {
-        Some((kind, _)) if is_misread(&error) => kind.to_owned(),
-        _ => error,
+    let answer = extra_field(event, RAW_ANSWER).map(text).unwrap_or_default();
+    match error.strip_suffix(&format!(": {answer}")) {
+        Some(kind) => kind.to_owned(),
+        None => error,
     }
 }
 
@@ -269,6 +270,16 @@ mod tests {
                 "refused|1|0|1 read|"
             ]
         );
+    }
+
+    #[test]
+    fn errors_that_differ_only_in_the_answer_that_they_quote_are_one_kind() {
+        let ends = ["yes", "no"].map(|answer| {
+            format!(
+                r#""type":"fail","f":"read","error":"nothing at /v: {answer}","raw":"{answer}""#
+            )
+        });
+        assert_eq!(rows(ends), ["nothing at /v|2|0|2 read|no"]);
     }
 
     #[test]

@@ -123,6 +123,7 @@ impl World<'_> {
             process,
             call,
             ending: reply.ending.clone(),
+            is_misread: false,
         });
     }
 

@@ -157,7 +157,7 @@ fn what_no_workload_writes_is_a_mistake_of_the_scenario() {
         ("/node", r#"{"node": {"value": 7}}"#),
     ] {
         let error = told(place, body).unwrap_err();
-        assert!(testimony_engine::scenario::is_misread(&error), "{error}");
+        assert!(error.contains("more than a value"), "{error}");
     }
 }
 
