@@ -237,7 +237,7 @@ fn keys_are_decided_by_the_calls_of_the_whole_file() {
         keyed: Keyed::No,
         ..ReadOptions::default()
     };
-    let recording = read(mixed, &no).unwrap();
+    let recording = self::read(mixed, &no).unwrap();
     assert!(recording.events.iter().all(|event| event.key.is_none()));
 }
 
