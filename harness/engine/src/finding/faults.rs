@@ -24,7 +24,7 @@ pub(super) struct Faults {
     pub(super) disks_broken_at: BTreeMap<NodeName, Nanos>,
     /// The nodes that have written and answered again since then. The disk explains no later crash.
     pub(super) past_broken_disk: BTreeSet<NodeName>,
-    /// When the lab last failed a disk call of each node.
+    /// When a disk call of each node is last known to have failed.
     pub(super) calls_failed_at: BTreeMap<NodeName, Nanos>,
     /// The injections that are never healed, so that their nodes stay down.
     pub(super) lasting: BTreeSet<u64>,
@@ -253,19 +253,19 @@ impl Faults {
         has_failed && !self.past_broken_disk.contains(node)
     }
 
-    /// Like [`Self::has_failed_disk`], but a call of the node must have failed from `since` on. On
-    /// a full or a read-only disk the kernel fails calls that the lab does not see, so any may
-    /// have.
+    /// Like [`Self::has_failed_disk`], but a call of the node must have failed from `since` on.
     pub(super) fn has_failed_call(&self, node: &NodeName, since: Nanos) -> bool {
-        let may_have_failed_unseen = self.since(since).any(|action| {
+        let failed_at = self.calls_failed_at.get(node);
+        self.has_failed_disk(node, since) && failed_at.is_some_and(|at| *at >= since)
+    }
+
+    /// Whether the node's disk was full or read-only at some time from `since` on. The kernel
+    /// itself then fails calls, which the lab does not see.
+    pub(super) fn hides_failed_calls(&self, node: &NodeName, since: Nanos) -> bool {
+        self.since(since).any(|action| {
             matches!(action, Action::FillDisk { .. } | Action::LockDisk { .. })
                 && action.lives().contains(node)
-        });
-        let has_failed = self
-            .calls_failed_at
-            .get(node)
-            .is_some_and(|at| *at >= since);
-        self.has_failed_disk(node, since) && (has_failed || may_have_failed_unseen)
+        })
     }
 
     /// Whether no fault is in effect that keeps a node from serving. A wrong clock or a slow disk

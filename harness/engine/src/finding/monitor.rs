@@ -2,6 +2,7 @@
 
 mod controls;
 mod deaths;
+mod disk_errors;
 mod ending;
 mod members;
 mod panics;
@@ -34,6 +35,7 @@ use crate::fault::{DeclaredFaults, FaultKind};
 use crate::proof::{Blame, EndRecord, Excuse, Observations};
 use crate::units::nanos::Nanos;
 use controls::Controls;
+use disk_errors::is_disk_error;
 use members::RemovedNodes;
 use panics::Panics;
 
@@ -216,6 +218,15 @@ impl Monitor {
         self.report_forbidden_line(now, node, line, original);
         self.note_exit_texts(now, node, original);
 
+        // Only the node can tell of a call that the kernel has failed. It may do so after the first
+        // line of its panic, as Java does with the cause of an exception.
+        let since = now - self.patience.aftermath();
+        if self.faults.hides_failed_calls(node, since) && is_disk_error(original) {
+            self.disk_call_failed(now, node);
+            self.panics
+                .excuse_since(now - EXIT_TIME, node, Excuse::FailedDisk);
+        }
+
         // The node's recent log returns the lines of a panic, if this line belongs to one.
         let tail = self.tails.entry(node.clone()).or_default();
         let Some(panic_lines) = tail.push(now, stream, line, original) else {
@@ -226,7 +237,6 @@ impl Monitor {
         }
 
         // A recent fault may explain the panic.
-        let since = now - self.patience.aftermath();
         let excuse = if self.faults.has_failed_call(node, since) {
             Some(Excuse::FailedDisk)
         } else if self.faults.damaged.contains(node) {

@@ -348,3 +348,36 @@ fn a_panic_just_after_a_failed_write_is_excused_and_quoted() {
     let run = typed(folder.path(), "run").exits_with(0);
     run.says(&["panic: cannot save"]);
 }
+
+/// A thread that logs a panic once, when the disk takes no file. The lab does not see that call.
+const PANICS_IN_A_THREAD: &str = r#"def panic(folder):
+    import time
+    while os.access(folder, os.W_OK):
+        time.sleep(0.05)
+    try:
+        os.mkdir(folder + "/snapshot")
+    except OSError as error:
+        os.write(2, f"panic: {WORDS}\n".encode())
+
+
+class Node:
+    def __init__(self, options):
+        threading.Thread(target=panic, args=[options.data], daemon=True).start()"#;
+
+#[test]
+fn a_panic_on_a_read_only_disk_is_excused_only_with_the_error_of_that_disk() {
+    for (words, code, quote) in [
+        ("{error}", 0, "panic: [Errno 30] Read-only file system"),
+        ("the log has a gap", 1, "panic: the log has a gap"),
+    ] {
+        let Some(folder) = server("virtual", &[("read-only-disk", "do = 'lock-disk'")]) else {
+            return;
+        };
+        let folder = folder.path();
+        move_log_outside(folder);
+        let node = "class Node:\n    def __init__(self, options):";
+        let panics = PANICS_IN_A_THREAD.replace("{WORDS}", words);
+        change(folder, "server.py", node, &panics);
+        typed(folder, "run").exits_with(code).says(&[quote]);
+    }
+}

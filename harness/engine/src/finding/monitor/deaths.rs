@@ -92,9 +92,14 @@ impl Monitor {
         self.ended.push(record);
     }
 
-    /// Says when the lab last failed a disk call of a node. That may explain its next lines.
+    /// Says when a disk call of a node has failed. That may explain its next lines.
     pub fn disk_call_failed(&mut self, at: Nanos, node: &NodeName) {
-        self.faults.calls_failed_at.insert(node.clone(), at);
+        let latest = self
+            .faults
+            .calls_failed_at
+            .entry(node.clone())
+            .or_insert(at);
+        *latest = at.max(*latest);
     }
 
     /// A node has outlived a failure of its writes: it has written again, and has answered.

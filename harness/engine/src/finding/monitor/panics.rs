@@ -45,13 +45,26 @@ impl Panics {
         if rule == PanicRule::Warning || is_about_connection(lines) {
             panic.severity = Severity::Warning;
         }
-        let panic = panic.with_any(excuse);
         if excuse.is_none() {
             self.unserved.entry(node.clone()).or_insert(panic.clone());
         }
+        self.keep(panic.with_any(excuse));
+    }
 
+    /// Gives an excuse to the panics that a node has logged without one from `since` on.
+    pub(super) fn excuse_since(&mut self, since: Nanos, node: &NodeName, excuse: Excuse) {
+        let is_meant = |panic: &Finding| {
+            panic.excuse.is_none() && panic.time >= since && panic.nodes.contains(node)
+        };
+        self.unserved.retain(|_, panic| !is_meant(panic));
+        for panic in Vec::from_iter(self.all.extract_if(.., |panic| is_meant(panic))) {
+            self.keep(panic.with_excuse(excuse));
+        }
+    }
+
+    fn keep(&mut self, panic: Finding) {
         // Excused panics must not take the place of others.
-        let mut alike = self.all.iter().filter(|known| known.excuse == excuse);
+        let mut alike = self.all.iter().filter(|known| known.excuse == panic.excuse);
         if alike.clone().count() < PANICS_MAX && alike.all(|known| known.cause != panic.cause) {
             self.all.push(panic);
         }
