@@ -50,13 +50,19 @@ struct Injection {
     /// How many attempts to heal the fault do not count as failed, because a node was still
     /// starting or catching up.
     excused_heals: u32,
-    /// Present if a trigger started this injection, so that the plan does not list it.
-    struck: Option<Struck>,
+    origin: Origin,
     backlog: Option<backlog::Growing>,
-    /// Whether the injection only serves to leave a bare majority.
-    is_absence: bool,
     /// Whether a fault kept some node down when this one was verified.
     began_with_node_down: bool,
+}
+
+/// What has asked for an injection.
+#[derive(Clone, Copy, Debug)]
+enum Origin {
+    Plan,
+    Trigger(Struck),
+    /// The injection only serves to leave a bare majority.
+    Absence,
 }
 
 impl Injection {
@@ -69,10 +75,25 @@ impl Injection {
             verified: false,
             heals: 0,
             excused_heals: 0,
-            struck: None,
+            origin: Origin::Plan,
             backlog: None,
-            is_absence: false,
             began_with_node_down: false,
+        }
+    }
+
+    fn is_planned(&self) -> bool {
+        matches!(self.origin, Origin::Plan)
+    }
+
+    fn is_absence(&self) -> bool {
+        matches!(self.origin, Origin::Absence)
+    }
+
+    /// The state of the strike, if a trigger has started this injection.
+    fn struck(&self) -> Option<Struck> {
+        match self.origin {
+            Origin::Trigger(struck) => Some(struck),
+            Origin::Plan | Origin::Absence => None,
         }
     }
 }
@@ -199,7 +220,7 @@ impl Injections {
     /// `None`, it moves all.
     fn admit(&mut self, until: Option<Nanos>) {
         let is_ahead = |last: &Injection| until.is_some_and(|until| last.at > until);
-        let is_planned = |injection: &&Injection| injection.struck.is_none();
+        let is_planned = |injection: &&Injection| injection.is_planned();
         while !self.list.iter().rfind(is_planned).is_some_and(is_ahead)
             && let Some(next) = self.upcoming.as_mut().and_then(VecDeque::pop_front)
         {
@@ -235,7 +256,7 @@ impl Injections {
     fn skip_waiting(&mut self, trouble: Trouble, reason: &str) -> u64 {
         self.admit(None);
         self.list
-            .retain(|injection| injection.struck.is_none() || injection.state != State::Waiting);
+            .retain(|injection| injection.struck().is_none() || injection.state != State::Waiting);
         let mut skipped = 0;
         for index in 0..self.list.len() {
             if self.list[index].state == State::Waiting {
@@ -262,9 +283,9 @@ impl Injections {
             if injection.state != State::Waiting {
                 continue;
             }
-            commands.extend(match injection.struck {
-                Some(_) if injection.at <= now => self.begin_strike(index, now),
-                None if self.is_due(injection, now) && !self.is_held => {
+            commands.extend(match injection.origin {
+                Origin::Trigger(_) if injection.at <= now => self.begin_strike(index, now),
+                Origin::Plan if self.is_due(injection, now) && !self.is_held => {
                     self.begin(index, now, status)
                 }
                 _ => None,
@@ -291,7 +312,7 @@ impl Injections {
         } else {
             State::Active(now + injection.planned.duration)
         };
-        if injection.is_absence {
+        if injection.is_absence() {
             return true;
         }
         let counts = self.counts_of(index);
@@ -316,7 +337,7 @@ impl Injections {
             return false;
         };
         self.list[index].state = State::Over;
-        if self.list[index].verified && !self.list[index].is_absence {
+        if self.list[index].verified && !self.list[index].is_absence() {
             self.counts_of(index).healed += 1;
         }
         true
@@ -372,7 +393,7 @@ impl Injections {
     /// The next time at which an injection begins, ends or times out.
     pub(super) fn wake(&self, now: Nanos) -> Option<Nanos> {
         let due = |injection: &Injection| match injection.state {
-            State::Waiting if injection.struck.is_some() => {
+            State::Waiting if injection.struck().is_some() => {
                 Some(injection.at).filter(|at| *at > now)
             }
             State::Waiting => self.wake_for(injection, now),
@@ -548,7 +569,7 @@ impl Injections {
 
     fn heal_due(&mut self, index: usize, now: Nanos) -> Vec<Command> {
         let injection = &self.list[index];
-        let ends_now = (self.closing && !injection.is_absence)
+        let ends_now = (self.closing && !injection.is_absence())
             || self.without_process.contains(&injection.planned.id);
         match self.list[index].state {
             State::Requested(until) if until <= now => {
@@ -626,7 +647,7 @@ impl Injections {
     fn give_up(&mut self, index: usize, trouble: Trouble, reason: &str) {
         let injection = &mut self.list[index];
         injection.state = State::Over;
-        if injection.is_absence && trouble != Trouble::HealFailed {
+        if injection.is_absence() && trouble != Trouble::HealFailed {
             return;
         }
         let id = injection.planned.id;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use super::excuses::FaultExcuse;
 use crate::fault::FaultKind;
 use crate::proof::Proof;
+use crate::trigger::Strike;
 use crate::units::pattern::LinePattern;
 use crate::units::span;
 
@@ -94,14 +95,19 @@ pub enum TakeAway {
 }
 
 impl TakeAway {
-    /// The kind of fault that the lab and the target have to support.
-    pub(crate) fn kind(self) -> Option<FaultKind> {
+    /// The strike that takes nodes away in this way.
+    pub(crate) fn strike(self) -> Option<Strike> {
         match self {
-            TakeAway::Pause => Some(FaultKind::PauseOne),
-            TakeAway::Partition => Some(FaultKind::Halves),
-            TakeAway::Kill => Some(FaultKind::KillOne),
+            TakeAway::Pause => Some(Strike::Pause),
+            TakeAway::Partition => Some(Strike::Isolate),
+            TakeAway::Kill => Some(Strike::Kill),
             TakeAway::Off => None,
         }
+    }
+
+    /// The kind of fault that the lab and the target have to support.
+    pub(crate) fn kind(self) -> Option<FaultKind> {
+        self.strike().map(Strike::kind)
     }
 }
 

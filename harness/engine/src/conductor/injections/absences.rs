@@ -4,10 +4,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Injection, Injections, State};
+use super::{Injection, Injections, Origin, State};
+use crate::chance::Chance;
 use crate::cluster::node::NodeName;
 use crate::conductor::signal::Command;
-use crate::fault::{Fault, FaultKind, PlannedInjection, Selector};
+use crate::fault::{FaultKind, PlannedInjection};
 use crate::finding::TakeAway;
 use crate::units::nanos::Nanos;
 
@@ -32,17 +33,15 @@ impl Injections {
         away: &BTreeSet<NodeName>,
         now: Nanos,
     ) -> Option<Command> {
-        let nodes = Vec::from_iter(away.iter().cloned().map(Selector::Node));
-        let (kind, fault) = match way {
-            TakeAway::Off => return None,
-            TakeAway::Pause => (FaultKind::PauseOne, Fault::Pause { nodes }),
-            TakeAway::Kill if away.len() > 1 => (FaultKind::KillMinority, Fault::Kill { nodes }),
-            TakeAway::Kill => (FaultKind::KillOne, Fault::Kill { nodes }),
-            TakeAway::Partition => {
-                let others = self.nodes.iter().filter(|node| !away.contains(node));
-                let groups = vec![nodes, others.cloned().map(Selector::Node).collect()];
-                (FaultKind::Halves, Fault::Partition { groups })
-            }
+        let strike = way.strike()?;
+        let mut victims = Vec::from_iter(0..self.nodes.len());
+        victims.retain(|index| away.contains(&self.nodes[*index]));
+        // These strikes have no peer, and draw nothing.
+        let chance = &mut Chance::new(0, "absence");
+        let fault = strike.fault(&self.nodes, &victims, 0, ABSENCE_MAX, chance)?;
+        let kind = match way {
+            TakeAway::Kill if away.len() > 1 => FaultKind::KillMinority,
+            _ => strike.kind(),
         };
         let planned = PlannedInjection {
             id: self.strikes.next_id(),
@@ -53,14 +52,14 @@ impl Injections {
         };
         let action = planned.resolve(&self.nodes, None).ok()?;
         self.list.push(Injection {
-            is_absence: true,
+            origin: Origin::Absence,
             ..Injection::waiting(planned, now)
         });
         Some(self.request(self.list.len() - 1, action, now))
     }
 
     pub(in crate::conductor) fn absence(&self) -> AbsenceState {
-        let latest = self.list.iter().rfind(|injection| injection.is_absence);
+        let latest = self.list.iter().rfind(|injection| injection.is_absence());
         match latest.map(|injection| &injection.state) {
             Some(State::Requested(_)) => AbsenceState::Requested,
             Some(State::Active(_)) => AbsenceState::InEffect,
@@ -73,7 +72,7 @@ impl Injections {
     /// Asks the lab to bring back the nodes that are away.
     pub(in crate::conductor) fn end_absence(&mut self, now: Nanos) -> Option<Command> {
         let index = self.list.iter().rposition(|injection| {
-            injection.is_absence && matches!(injection.state, State::Active(_))
+            injection.is_absence() && matches!(injection.state, State::Active(_))
         })?;
         Some(self.heal(index, now))
     }

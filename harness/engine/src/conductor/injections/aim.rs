@@ -20,7 +20,7 @@ impl Injections {
         };
         // A trigger has chosen its node for a reason.
         let injection = &self.list[index];
-        if self.saving_nodes.is_empty() || injection.struck.is_some() {
+        if self.saving_nodes.is_empty() || !injection.is_planned() {
             return;
         }
 

@@ -42,7 +42,7 @@ impl Injections {
 
         // A strike that is still to come would disturb the majority.
         self.list
-            .retain(|injection| injection.struck.is_none() || injection.state != State::Waiting);
+            .retain(|injection| injection.struck().is_none() || injection.state != State::Waiting);
         for injection in &mut self.list {
             if injection.can_stay()
                 && let State::Active(until) = &mut injection.state
@@ -57,7 +57,7 @@ impl Injections {
 
 impl Injection {
     fn begins_hold(&self, now: Nanos) -> bool {
-        self.struck
+        self.struck()
             .is_some_and(|struck| struck.stays_until_majority_recovers)
             && self.can_stay()
             && matches!(self.state, State::Active(until) if until <= now)
@@ -72,6 +72,6 @@ impl Injection {
                 | Fault::Kill { .. }
                 | Fault::Pause { .. }
         );
-        is_exact && self.struck.is_some_and(|struck| !struck.ends_early)
+        is_exact && self.struck().is_some_and(|struck| !struck.ends_early)
     }
 }

@@ -17,7 +17,7 @@ impl Injections {
         };
         let is_node_down = !self.down().is_empty();
         let fault = &mut self.list[index];
-        if !fault.verified || fault.is_absence {
+        if !fault.verified || fault.is_absence() {
             return false;
         }
         fault.verified = false;

@@ -68,7 +68,7 @@ impl Injection {
     /// The planned moment of the next step that the lab has to verify.
     fn next_step(&self) -> Option<Nanos> {
         match self.state {
-            _ if self.struck.is_some() || self.is_absence => None,
+            _ if !self.is_planned() => None,
             State::Waiting | State::Requested(_) => Some(self.at),
             State::Active(_) | State::Healing(_) => Some(self.at + self.planned.duration),
             State::Unhealed | State::Lasting | State::Over => None,
@@ -157,7 +157,7 @@ impl Injections {
             .iter_mut()
             .chain(self.upcoming.iter_mut().flatten())
         {
-            if injection.state == State::Waiting && injection.struck.is_none() {
+            if injection.state == State::Waiting && injection.is_planned() {
                 injection.at = injection.at + more;
             }
         }
@@ -223,7 +223,7 @@ impl Injections {
     pub(in crate::conductor) fn next_start(&self, now: Nanos) -> Option<NextStart> {
         let mut next: Option<NextStart> = None;
         for injection in &self.list {
-            let at = match injection.struck {
+            let at = match injection.struck() {
                 Some(_) => injection.at,
                 None if self.is_stopped() => continue,
                 None => injection.at + self.behind(),

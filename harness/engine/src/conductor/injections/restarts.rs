@@ -22,7 +22,7 @@ impl Injections {
         self.allowed_restarts != Restarts::Any
             && self.list.iter().any(|injection| {
                 injection.state == State::Waiting
-                    && injection.struck.is_none()
+                    && injection.is_planned()
                     && self.is_due(injection, now)
                     && self.may_restart(&injection.planned)
             })

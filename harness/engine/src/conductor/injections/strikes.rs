@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::backlog::Growing;
-use super::{Injection, Injections, Obstacle, State};
+use super::{Injection, Injections, Obstacle, Origin, State};
 use crate::cluster::status::{ClusterStatus, Role};
 use crate::conductor::signal::Command;
 use crate::fault::action::Action;
@@ -174,7 +174,7 @@ impl Injections {
     pub(in crate::conductor) fn holds_call(&self, node: usize, id: u64) -> bool {
         let mut strikes = self.list.iter().filter(|injection| {
             injection
-                .struck
+                .struck()
                 .is_some_and(|struck| struck.held == Some(HeldCall { node, id }))
         });
         strikes.any(|strike| match strike.state {
@@ -226,7 +226,7 @@ impl Injections {
             let nodes = vec![victim];
             ambush.planned.fault = Fault::Kill { nodes };
             ambush.at = now;
-            ambush.struck = Some(Struck::default());
+            ambush.origin = Origin::Trigger(Struck::default());
         }
     }
 
@@ -280,7 +280,7 @@ impl Injections {
         self.note_strikes(now);
         let mut moving_groups = Vec::new();
         for injection in &mut self.list {
-            if let Some(struck) = &mut injection.struck
+            if let Origin::Trigger(struck) = &mut injection.origin
                 && injection.at <= now
                 && std::mem::take(&mut struck.ends_earlier_faults)
             {
@@ -296,7 +296,7 @@ impl Injections {
         };
         let is_replaced = |struck: Struck| moving_groups.contains(&struck.is_of_added_trigger);
         for injection in &mut self.list {
-            if injection.struck.is_some_and(is_replaced) && !restarts(injection) {
+            if injection.struck().is_some_and(is_replaced) && !restarts(injection) {
                 injection.end_early(now);
             }
         }
@@ -316,7 +316,7 @@ impl Injections {
         // A fault that holds a system call back must not wait for a heal, which may need that very
         // call.
         let may_wait = self.list[index]
-            .struck
+            .struck()
             .is_none_or(|struck| struck.held.is_none());
         match self.action(index, None) {
             Ok(action)
@@ -345,12 +345,12 @@ impl Injections {
         let mut removals = self.list.iter().filter(|injection| {
             injection.removes_a_member() && !matches!(injection.state, State::Waiting | State::Over)
         });
-        let allowed = candidate.struck.map_or(1, |struck| struck.max_removed);
+        let allowed = candidate.struck().map_or(1, |struck| struck.max_removed);
         if removals.clone().count() < allowed as usize {
             return false;
         }
         removals.any(|injection| {
-            injection.planned.id == other && candidate.struck.or(injection.struck).is_some()
+            injection.planned.id == other && candidate.struck().or(injection.struck()).is_some()
         })
     }
 
@@ -368,7 +368,7 @@ impl Injections {
     /// of connections that it asks for. Does nothing for a planned injection.
     pub(super) fn follow_strike(&mut self, index: usize, now: Nanos) {
         let injection = &self.list[index];
-        let Some(struck) = injection.struck else {
+        let Some(struck) = injection.struck() else {
             return;
         };
         if injection.planned.fault.is_instant() {
@@ -401,7 +401,7 @@ impl Injections {
     pub(super) fn log_strike(&mut self, index: usize, now: Nanos) {
         let injection = &mut self.list[index];
         injection.end_early(now);
-        if injection.struck.is_some() && matches!(injection.state, State::Active(_)) {
+        if injection.struck().is_some() && matches!(injection.state, State::Active(_)) {
             self.strikes.over.push(injection.planned.clone());
         }
     }
@@ -409,12 +409,11 @@ impl Injections {
     /// Logs a triggered fault that has failed, if it is an admin request. The cluster may have
     /// acted on it anyway.
     pub(super) fn log_unconfirmed_strike(&mut self, index: usize) {
-        let Injection {
-            planned, struck, ..
-        } = &self.list[index];
+        let injection = &self.list[index];
+        let planned = &injection.planned;
         let is_request =
             planned.kind.needs() == Capability::Admin || planned.kind == FaultKind::ReplaceNode;
-        if struck.is_some() && is_request {
+        if injection.struck().is_some() && is_request {
             self.strikes.over.push(planned.clone());
         }
     }
@@ -423,7 +422,7 @@ impl Injections {
     /// measure the time between faults.
     fn note_strikes(&mut self, now: Nanos) {
         let is_under_way =
-            |injection: &Injection| injection.struck.is_some() && injection.state != State::Over;
+            |injection: &Injection| injection.struck().is_some() && injection.state != State::Over;
         if self.list.iter().any(is_under_way) {
             self.strikes.busy_at = now;
             self.strikes.triggers.calm = Calm::default();
@@ -451,7 +450,7 @@ impl Injections {
             .map(|goal| Growing::new(goal.backlog, goal.node));
 
         self.list.push(Injection {
-            struck: Some(trigger_state),
+            origin: Origin::Trigger(trigger_state),
             backlog,
             ..Injection::waiting(planned, start)
         });
@@ -470,7 +469,7 @@ impl Injections {
     }
 
     fn respects_max_down(&self, index: usize, action: &Action) -> bool {
-        let max_down = self.list[index].struck.and_then(|struck| struck.max_down);
+        let max_down = self.list[index].struck().and_then(|struck| struck.max_down);
         let stopped = action.lives().len();
         max_down
             .is_none_or(|max_down| stopped == 0 || self.down().len() + stopped <= max_down as usize)
@@ -479,7 +478,7 @@ impl Injections {
     /// Whether a triggered fault keeps the required gap and overlap with earlier ones. Its trigger
     /// has checked this too, but another fault may have begun since.
     fn respects_spacing(&self, index: usize, now: Nanos) -> bool {
-        let spacing = self.list[index].struck.unwrap_or_default().spacing;
+        let spacing = self.list[index].struck().unwrap_or_default().spacing;
         self.strikes.triggers.earlier.admit(spacing, now)
     }
 
@@ -487,7 +486,7 @@ impl Injections {
         let index = self.find(id, |state| *state != State::Unhealed);
         index.is_some_and(|index| {
             self.list[index]
-                .struck
+                .struck()
                 .is_some_and(|struck| struck.ends_early)
         })
     }
@@ -528,7 +527,7 @@ impl Injection {
         if !lasts {
             return;
         }
-        let Some(struck) = &mut self.struck else {
+        let Origin::Trigger(struck) = &mut self.origin else {
             return;
         };
         struck.ends_early = true;

@@ -11,11 +11,7 @@ use crate::trigger::Strike;
 /// Taking a node away can cure a replica that is behind, so most runs compare replicas without it.
 const IS_CHECKED: &[(bool, Cards)] = &[(true, Cards::new(7, 0)), (false, Cards::new(13, 20))];
 /// The ways that leave most of a node's state as it is come first.
-const WAYS: [(TakeAway, Strike); 3] = [
-    (TakeAway::Pause, Strike::Pause),
-    (TakeAway::Partition, Strike::Isolate),
-    (TakeAway::Kill, Strike::Kill),
-];
+const WAYS: [TakeAway; 3] = [TakeAway::Pause, TakeAway::Partition, TakeAway::Kill];
 
 impl Run<'_> {
     /// Sets `findings.take_away` in some runs, unless the scenario has it. The scenario must have
@@ -38,7 +34,8 @@ impl Run<'_> {
         }
 
         let excuses = &plan.keys.findings.excuses;
-        for (way, strike) in WAYS {
+        for way in WAYS {
+            let Some(strike) = way.strike() else { continue };
             let is_excused = excuses
                 .iter()
                 .any(|excuse| strike.kind().is_among(&excuse.faults));
