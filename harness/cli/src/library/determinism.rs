@@ -3,16 +3,13 @@
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
-use std::sync::Arc;
 
 use anyhow::anyhow;
 use testimony_engine::Plan;
-use testimony_sim::SimOptions;
 
 use super::ambient::{self, replacements};
 use super::printed_commands::shell_word;
 use super::protocol::Protocol;
-use super::tracing::trace::Trace;
 use crate::files::run_folder::RunFolder;
 use crate::running::simulation;
 use crate::shell::failure::Failure;
@@ -47,10 +44,11 @@ pub(super) fn ensure(protocol: Protocol, plan: &Plan, out: &Path) -> Result<(), 
 pub(super) fn explain(protocol: Protocol, plan: &Plan, out: &Path) -> Result<String, Failure> {
     let folder = RunFolder::make(out, plan)?;
     let paths = ["trace-1.txt", "trace-2.txt"].map(|name| folder.path().join(name));
-    write_trace(protocol, plan, &paths[0])?;
+    // An error of a run does not matter, since its trace has all that led to it.
+    protocol.run_traced(plan, &paths[0])?;
     let mut difference = None;
     for _ in 0..COMPARISONS_MAX {
-        write_trace(protocol, plan, &paths[1])?;
+        protocol.run_traced(plan, &paths[1])?;
         let first = BufReader::new(File::open(&paths[0])?);
         difference = first_difference(first, BufReader::new(File::open(&paths[1])?))?;
         if difference.is_some() {
@@ -77,14 +75,6 @@ pub(super) fn explain(protocol: Protocol, plan: &Plan, out: &Path) -> Result<Str
         shell_word(&paths[0]),
         shell_word(&paths[1])
     ))
-}
-
-fn write_trace(protocol: Protocol, plan: &Plan, path: &Path) -> io::Result<()> {
-    let trace = Trace::create(path)?;
-    protocol.watchdog.trace_next_run(Arc::clone(&trace));
-    // Ignore an error, since the trace has all that led to it.
-    let _ = protocol.simulator.run(plan, SimOptions::default());
-    trace.finish().map(drop)
 }
 
 /// The causes that this test program has not ruled out. A missing line of its setup comes alone.

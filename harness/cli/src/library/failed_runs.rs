@@ -2,15 +2,13 @@
 //! and its trace are kept.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use testimony_engine::Plan;
-use testimony_sim::{SimError, SimOptions};
+use testimony_sim::SimError;
 
 use super::ambient::{self, replacements};
 use super::printed_commands::{how_to_repeat, shell_word};
 use super::protocol::Protocol;
-use super::tracing::trace::Trace;
 use crate::files::run_folder::RunFolder;
 use crate::shell::failure::Failure;
 
@@ -19,16 +17,14 @@ use crate::shell::failure::Failure;
 pub(super) fn record(protocol: Protocol, plan: &Plan, out: &Path) -> Result<String, Failure> {
     let folder = RunFolder::make(out, plan)?;
     let path = folder.path().join("trace.txt");
-    let trace = Trace::create(&path)?;
-    protocol.watchdog.trace_next_run(Arc::clone(&trace));
-    let result = protocol.simulator.run(plan, SimOptions::default());
+    let run = protocol.run_traced(plan, &path)?;
 
     let mut lines = Vec::new();
-    for state in trace.finish()? {
+    for state in run.states {
         lines.push(format!("  {state}"));
     }
     // A timeout by the real clock is never over, since a simulated minute takes milliseconds.
-    if matches!(result, Err(SimError::NotServing(_))) && !ambient::is_simulated() {
+    if matches!(run.error, Some(SimError::NotServing(_))) && !ambient::is_simulated() {
         let remedy = if replacements::IS_POSSIBLE {
             "add the line `testimony::simulate_std!();` to the test's file"
         } else {

@@ -1,20 +1,24 @@
 //! Describes a user's protocol as a target.
 
 use std::collections::BTreeSet;
+use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use testimony_consensus::replica::{Output, Role, Setup};
 use testimony_consensus::{NodeId, Replica};
 use testimony_engine::{
-    FaultKind, LabKind, Nanos, NemesisDraft, Scenario, TargetInfo, WorkloadKind,
+    FaultKind, LabKind, Nanos, NemesisDraft, Plan, Scenario, TargetInfo, WorkloadKind,
 };
 use testimony_history::Model;
-use testimony_sim::{Activity, NodeActivity, Observer, Simulator};
+use testimony_sim::{Activity, NodeActivity, Observer, SimError, SimOptions, Simulator};
 
 use super::operations::Testable;
 use super::options::Options;
+use super::tracing::trace::Trace;
 use super::watchdog::{self, Watchdog};
 use crate::shell::failure::Failure;
 use crate::shell::limits::{Limits, TestModel};
@@ -38,6 +42,13 @@ pub(super) struct Protocol {
     pub(super) watchdog: &'static Watchdog,
 }
 
+/// How a run with a trace has ended.
+pub(super) struct TracedRun {
+    pub(super) error: Option<SimError>,
+    /// The nodes' last states, if they explain the error.
+    pub(super) states: Vec<String>,
+}
+
 impl Protocol {
     pub(super) fn of<R: Replica<Machine: Testable>>(watchdog: &'static Watchdog) -> Self {
         testimony_sim::keep_panics_quiet();
@@ -49,6 +60,15 @@ impl Protocol {
             watchdog,
             first_role: first_role::<R>,
         }
+    }
+
+    /// Runs `plan`, and writes its trace to `path`.
+    pub(super) fn run_traced(self, plan: &Plan, path: &Path) -> io::Result<TracedRun> {
+        let trace = Trace::create(path)?;
+        self.watchdog.trace_next_run(Arc::clone(&trace));
+        let error = self.simulator.run(plan, SimOptions::default()).err();
+        let states = trace.finish()?;
+        Ok(TracedRun { error, states })
     }
 
     pub(super) fn limits(self) -> Limits {
