@@ -16,7 +16,7 @@ pub const NO_WRITE_READ: &str = "No read shows any write, or too few writes are 
 pub(crate) const UPDATES_UNREAD: &str = "Next to nothing was tested, since an update counts only \
     if its key is read afterwards. End the history with a read of each key.";
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Reason {
     /// The lab's own sentence about why the run broke off.
     Remark(String),

@@ -313,7 +313,7 @@ impl<'a> RunFacts<'a> {
             gaps.retain(|gap| !matches!(gap.reason, Reason::Remark(_)));
         }
         // A node that cannot start gives the same reason at every try.
-        gaps.dedup_by_key(|gap| gap.reason.to_string());
+        gaps.dedup_by(|next, first| next.reason == first.reason);
         gaps
     }
 
