@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-/// A planted bug. Later versions may add variants.
+/// A planted bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Bug {
     /// Any node answers reads from what it has applied itself.
@@ -65,7 +65,7 @@ pub enum Bug {
     RecoveryNeverEnds,
 }
 
-/// The part of a node in which a planted bug lies. Later versions may add variants.
+/// The part of a node in which a planted bug lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Layer {
     /// The bug is in the replication protocol.

@@ -8,7 +8,8 @@ use serde::de::DeserializeOwned;
 use crate::bug::Bug;
 
 pub mod counter;
-pub mod register;
+#[cfg(test)]
+pub(crate) mod register;
 pub mod revisions;
 pub mod store;
 pub mod transaction;

@@ -25,20 +25,16 @@ mod snapshots;
 mod state;
 mod synod;
 
-pub use action::Action;
-pub use ballot::Ballot;
-pub use log::{
-    ChosenBatches, ChosenBatches as LogAudit, Entry, LogDisk, LogMessage, LogRecord, Paxos,
-};
-pub use multi::{MultiAudit, MultiDisk, MultiMessage, MultiPaxos, MultiRecord, Slot};
-pub use register::{
-    PaxosRegister, Proposal, RegisterAudit, RegisterDisk, RegisterMessage, RegisterRecord,
-};
-pub use snapshots::{PaxosSnapshot, PaxosSnapshot as Snapshot};
-pub use synod::{Kept, Synod};
+pub(crate) use action::Action;
+pub(crate) use ballot::Ballot;
+pub(crate) use log::Paxos;
+pub(crate) use multi::MultiPaxos;
+pub(crate) use register::PaxosRegister;
+pub(crate) use snapshots::PaxosSnapshot;
+pub(crate) use synod::{Kept, Synod};
 
 /// A place in a log; the first is 1.
-pub type Position = u64;
+pub(crate) type Position = u64;
 
 /// The approximate size of a message without its commands, and of one command.
 const HEADER_BYTES: usize = 64;

@@ -51,7 +51,6 @@ pub fn try_start(name: &str, setup: &Setup) -> Option<Result<bool, StartError>> 
 }
 
 /// What the protocol of that name promises under a setup. `None` if there is no such protocol.
-#[doc(hidden)]
 pub fn guarantees(name: &str, setup: &Setup) -> Option<Guarantees> {
     with(name, Declared(setup))
 }

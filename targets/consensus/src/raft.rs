@@ -16,30 +16,27 @@ use crate::machine::StateMachine;
 use crate::parts::election_timeout::ElectionTimeout;
 use crate::parts::handover::Handover;
 use crate::replica::node_id::NodeId;
+use crate::replica::{Reply, Request};
 
-mod audit;
 mod election;
 mod follower;
 mod leader;
 mod log;
 mod replica;
 mod requests;
-
 mod shown;
 mod snapshots;
 mod state;
 
-pub use crate::replica::{Reply, Request};
-pub use audit::{Insight, RaftAudit};
 pub use interface::config::{Config, ConfigError};
-pub use interface::durable::{Durable, RaftStartError, RaftStartError as StartError};
-pub use interface::input::{RaftInput, RaftInput as Input};
-pub use interface::message::{Body, Envelope, RaftMessage, RaftMessage as Message};
-pub use interface::output::{Event, RaftOutput, RaftOutput as Output};
-pub use interface::status::{RaftRole, RaftRole as Role, Status};
-pub use log::entry::{Index, Payload, Position, RaftEntry, RaftEntry as Entry, Term};
+pub use interface::durable::{Durable, RaftStartError};
+pub use interface::input::RaftInput;
+pub use interface::message::{Body, Envelope, RaftMessage};
+pub use interface::output::{Event, RaftOutput};
+pub use interface::status::{RaftRole, Status};
+pub use log::entry::{Index, Payload, Position, RaftEntry, Term};
 pub use log::snapshot::Snapshot;
-pub use replica::{RaftRecord, RaftRecord as Record};
+pub use replica::RaftRecord;
 
 use election::Campaign;
 use leader::Leader;
@@ -215,19 +212,16 @@ impl<M: StateMachine> Raft<M> {
     }
 
     /// An entry of the log, if it is kept in memory: for tests that compare logs.
-    #[doc(hidden)]
     pub fn entry(&self, index: Index) -> Option<&RaftEntry<M::Command>> {
         self.log.get(index)
     }
 
     /// The term of an entry, if it is known: for tests that compare logs.
-    #[doc(hidden)]
     pub fn term_at(&self, index: Index) -> Option<Term> {
         self.log.term_at(index)
     }
 
     /// The state machine as it is: for tests that look into it.
-    #[doc(hidden)]
     pub fn machine(&self) -> &M {
         &self.state.machine
     }

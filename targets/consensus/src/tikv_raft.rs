@@ -36,15 +36,15 @@ use crate::raft::{Index, Term};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
 
-pub use disk::{TikvDisk, TikvRecord};
-pub use message::TikvMessage;
+pub(crate) use disk::{TikvDisk, TikvRecord};
+pub(crate) use message::TikvMessage;
 
 use disk::TikvLog;
 use requests::reads::TikvRead;
 use timeout::Timeout;
 
 /// One node that runs the crate `raft`.
-pub struct TikvRaft<M: StateMachine> {
+pub(crate) struct TikvRaft<M: StateMachine> {
     id: NodeId,
     node: RawNode<TikvLog>,
     timeout: Timeout,

@@ -18,8 +18,8 @@ use testimony::consensus::machine::store::Store;
 use testimony::consensus::replica::{
     Description, Input, NoAudit, Output, Replica, Setup, StartError, View,
 };
-use testimony::consensus::single::Single;
 use testimony::{CheckOptions, Error, Options, Outcome, Report, check, hunt, shrink, simulate};
+use testimony_consensus::Single;
 
 use crate::program::{file, typed};
 

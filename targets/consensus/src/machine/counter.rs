@@ -4,9 +4,6 @@ use serde::{Deserialize, Serialize};
 
 use super::{MalformedSnapshot, StateMachine, from_bytes, to_bytes};
 
-// The names of earlier releases.
-pub use self::{CounterCommand as Command, CounterQuery as Query};
-
 /// A state machine that holds a sum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counter {

@@ -4,19 +4,16 @@ use serde::{Deserialize, Serialize};
 
 use super::{Comparison, MalformedSnapshot, StateMachine, from_bytes, to_bytes};
 
-// The names of earlier releases.
-pub use self::{RegisterCommand as Command, RegisterQuery as Query, RegisterResponse as Response};
-
 /// A state machine that holds one value, and none at first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Register {
+pub(crate) struct Register {
     value: Option<u64>,
 }
 
 /// Changes the value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum RegisterCommand {
+pub(crate) enum RegisterCommand {
     /// Sets the register.
     Write(u64),
     /// Sets the register to `new` if its value is `old`.
@@ -30,12 +27,12 @@ pub enum RegisterCommand {
 
 /// Asks for the value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct RegisterQuery;
+pub(crate) struct RegisterQuery;
 
 /// An answer from the register.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum RegisterResponse {
+pub(crate) enum RegisterResponse {
     /// The register's value, in answer to a query.
     Value(Option<u64>),
     /// The write, or the compare-and-set, was done.

@@ -8,7 +8,7 @@ use crate::replica::node_id::NodeId;
 
 /// One step of the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Action<C> {
+pub(crate) enum Action<C> {
     /// A no-op, which fills a gap or marks the position of a read.
     Nothing,
     /// A session opens.

@@ -9,11 +9,11 @@ use crate::replica::node_id::NodeId;
 /// A round of one proposer. The node makes the numbers of different proposers different, as the
 /// algorithm demands; each proposer sees to it that it never uses one of its own twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Ballot {
+pub(crate) struct Ballot {
     /// The number of the round; 0 before the first.
-    pub round: u64,
+    pub(crate) round: u64,
     /// The proposer that owns the ballot.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
 }
 
 /// The factor of the round when a ballot is shown as one number. Node ids must be smaller.
@@ -32,7 +32,7 @@ impl Default for Ballot {
 impl Ballot {
     /// The ballot as one number that preserves the order: round 3 of node 2 is 3002. It is 0 if no
     /// round was begun.
-    pub fn number(self) -> u64 {
+    pub(crate) fn number(self) -> u64 {
         match self.round {
             0 => 0,
             round => round * NODES + self.node.0 % NODES,

@@ -44,10 +44,10 @@ use crate::machine::StateMachine;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
 
-pub use audit::ChosenBatches;
-pub use disk::{LogDisk, LogRecord};
-pub use message::LogMessage;
-pub use requests::Entry;
+pub(crate) use audit::ChosenBatches;
+pub(crate) use disk::{LogDisk, LogRecord};
+pub(crate) use message::LogMessage;
+use requests::Entry;
 
 use message::{Batch, LogBody};
 use quorum_read::Poll;
@@ -59,7 +59,7 @@ const BATCH_MAX: usize = 64;
 const PAUSE: u64 = 4;
 
 /// One node: proposer and acceptor of every position.
-pub struct Paxos<M: StateMachine> {
+pub(crate) struct Paxos<M: StateMachine> {
     id: NodeId,
     acceptors: Arc<BTreeSet<NodeId>>,
     reads_by_quorum: bool,

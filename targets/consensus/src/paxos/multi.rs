@@ -34,7 +34,6 @@
 //! although other actions than that leader's were chosen.
 
 mod acceptor;
-mod audit;
 mod campaign;
 mod disk;
 mod message;
@@ -59,16 +58,15 @@ use crate::parts::settings::Settings;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply};
 
-pub use audit::MultiAudit;
-pub use disk::{MultiDisk, MultiRecord, Slot};
-pub use message::MultiMessage;
+pub(crate) use disk::{MultiDisk, MultiRecord, Slot};
+pub(crate) use message::MultiMessage;
 
 use campaign::MultiCampaign;
 use message::MultiBody;
 use office::MultiLeader;
 
 /// One node of Multi-Paxos.
-pub struct MultiPaxos<M: StateMachine> {
+pub(crate) struct MultiPaxos<M: StateMachine> {
     id: NodeId,
     settings: Settings,
     election_timeout: ElectionTimeout,

@@ -36,14 +36,14 @@ use crate::machine::store::{Command, Query, Response, Store};
 use crate::replica::node_id::NodeId;
 use crate::replica::{Note, Output, Reply, Request};
 
-pub use audit::RegisterAudit;
-pub use disk::{RegisterDisk, RegisterRecord};
-pub use message::{Proposal, RegisterMessage};
+pub(crate) use audit::RegisterAudit;
+pub(crate) use disk::{RegisterDisk, RegisterRecord};
+pub(crate) use message::{Proposal, RegisterMessage};
 
 use message::RegisterBody;
 
 /// One node: proposer and acceptor of every key.
-pub struct PaxosRegister {
+pub(crate) struct PaxosRegister {
     id: NodeId,
     acceptors: Arc<BTreeSet<NodeId>>,
     backs_off: bool,

@@ -11,12 +11,12 @@ use crate::replica::{Setup, StartError};
 
 /// The state after a position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PaxosSnapshot {
+pub(crate) struct PaxosSnapshot {
     /// The last position that the snapshot covers.
-    pub position: Position,
+    pub(crate) position: Position,
     /// Machine, sessions and members.
     #[serde(with = "crate::parts::hex")]
-    pub data: Vec<u8>,
+    pub(crate) data: Vec<u8>,
 }
 
 /// The newest snapshot of a node, and which positions it keeps besides.

@@ -23,7 +23,7 @@ const PAUSE_DOUBLINGS: u32 = 6;
 
 /// A message about one Paxos instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum Synod<V> {
+pub(crate) enum Synod<V> {
     /// Asks for a promise to reject lower ballots, and for the last accepted value.
     Prepare(Ballot),
     /// Gives the promise, with the value that the sender accepted last.
@@ -53,13 +53,13 @@ pub enum Synod<V> {
 
 /// A node's durable state for one instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Kept<V> {
+pub(crate) struct Kept<V> {
     /// The last round that this node began. It is saved so that no number is used twice.
-    pub round: u64,
+    pub(crate) round: u64,
     /// The promised ballot: the acceptor accepts no lower one.
-    pub promised: Ballot,
+    pub(crate) promised: Ballot,
     /// The last ballot and value that it accepted.
-    pub accepted: Option<(Ballot, V)>,
+    pub(crate) accepted: Option<(Ballot, V)>,
 }
 
 /// The acceptor and the proposer of one Paxos instance.

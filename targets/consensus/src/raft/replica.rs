@@ -6,10 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::audit::Insight;
 use super::{
-    Body, Config, Durable, Envelope, Event, Index, Raft, RaftEntry, RaftInput, RaftMessage,
-    RaftOutput, RaftRole, Snapshot, Term,
+    Body, Config, Durable, Envelope, Event, Raft, RaftEntry, RaftInput, RaftMessage, RaftOutput,
+    RaftRole, Snapshot, Term,
 };
 use crate::audit::{Cuts, Guarantees, LogAudit};
 use crate::machine::StateMachine;
@@ -141,29 +140,6 @@ impl<M: StateMachine> Raft<M> {
         let passed = now.saturating_sub(last).as_nanos() / TICK.as_nanos();
         let missed = u32::try_from(passed).unwrap_or(u32::MAX).saturating_sub(1);
         missed.min(self.config.election_ticks.end)
-    }
-}
-
-impl<M: StateMachine> Insight for Raft<M> {
-    type Entry = RaftEntry<M::Command>;
-
-    fn entries(record: &RaftRecord<M::Command>) -> &[Self::Entry] {
-        match record {
-            RaftRecord::Entries(entries) => entries,
-            RaftRecord::HardState { .. } | RaftRecord::Snapshot(_) => &[],
-        }
-    }
-
-    fn place(entry: &Self::Entry) -> (Index, Term) {
-        (entry.index, entry.term)
-    }
-
-    fn last(&self) -> Index {
-        self.log.last().index
-    }
-
-    fn term_at(&self, index: Index) -> Option<Term> {
-        self.log.term_at(index)
     }
 }
 

@@ -17,11 +17,8 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Request, Setup, StartError, View,
 };
 
-// The names of earlier releases.
-pub use self::BroadcastMessage as Message;
-
 /// One node of the broadcast protocol.
-pub struct Broadcast<M> {
+pub(crate) struct Broadcast<M> {
     others: BTreeSet<NodeId>,
     machine: M,
     /// How many commands it has applied.
@@ -30,11 +27,11 @@ pub struct Broadcast<M> {
 
 /// A command that its sender has applied.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct BroadcastMessage<C>(pub C);
+pub(crate) struct BroadcastMessage<C>(pub C);
 
 /// The commands that a node has applied, in its own order.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Applied<C>(Vec<C>);
+pub(crate) struct Applied<C>(Vec<C>);
 
 impl<C> Default for Applied<C> {
     fn default() -> Self {

@@ -30,13 +30,10 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Note, Output, Replica, Reply, Role, Setup, StartError, View,
 };
 
-// The names of earlier releases.
-pub use self::{BackupDisk as Kept, BackupRecord as Record};
-
 mod backup;
 mod message;
 
-pub use message::{BackupMessage, BackupMessage as Message};
+pub(crate) use message::BackupMessage;
 
 /// The ticks between two heartbeats of a primary.
 const HEARTBEAT_TICKS: u64 = 5;
@@ -44,7 +41,7 @@ const HEARTBEAT_TICKS: u64 = 5;
 const FAILOVER_TICKS: u64 = 50;
 
 /// One node, which is the primary or a backup.
-pub struct PrimaryBackup<M: StateMachine> {
+pub(crate) struct PrimaryBackup<M: StateMachine> {
     id: NodeId,
     /// All nodes, in the order in which they become primary.
     nodes: Vec<NodeId>,
@@ -63,7 +60,7 @@ pub struct PrimaryBackup<M: StateMachine> {
 
 /// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum BackupRecord<C> {
+pub(crate) enum BackupRecord<C> {
     /// The node has entered this epoch as a backup, and still awaits the new primary's state.
     Epoch(u64),
     /// The node has entered this epoch as its primary.
@@ -76,7 +73,7 @@ pub enum BackupRecord<C> {
 
 /// A node's durable state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct BackupDisk<C> {
+pub(crate) struct BackupDisk<C> {
     epoch: u64,
     current: bool,
     journal: Journal<C>,

@@ -40,13 +40,10 @@ mod audit;
 mod cells;
 mod operation;
 
-pub use audit::OneValuePerTag;
-pub use cells::{Cell, Cells, QuorumRecord, QuorumRecord as Record, Tag};
+pub(crate) use audit::OneValuePerTag;
+pub(crate) use cells::{Cell, Cells, QuorumRecord, Tag};
 
 use operation::{Operation, Phase};
-
-// The names of earlier releases.
-pub use self::QuorumMessage as Message;
 
 /// After this many ticks a node asks the silent ones again.
 const RETRY_TICKS: u64 = 5;
@@ -54,7 +51,7 @@ const RETRY_TICKS: u64 = 5;
 const TIMEOUT_TICKS: u64 = 100;
 
 /// One node: a copy of every register, and the operations that it carries out for clients.
-pub struct Quorum {
+pub(crate) struct Quorum {
     id: NodeId,
     others: BTreeSet<NodeId>,
     majority: usize,
@@ -73,16 +70,16 @@ pub struct Quorum {
 /// Identifies the operation that a message belongs to. It includes the number of starts, so that an
 /// answer to a request from before a crash does not count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Round {
+pub(crate) struct Round {
     /// How often the node has started.
-    pub life: u64,
+    pub(crate) life: u64,
     /// The number of the operation since the last start.
-    pub operation: u64,
+    pub(crate) operation: u64,
 }
 
 /// A message between nodes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum QuorumMessage {
+pub(crate) enum QuorumMessage {
     /// Asks for the receiver's value and tag.
     Ask {
         /// The round that the request belongs to.

@@ -21,9 +21,6 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Role, Setup, StartError, View,
 };
 
-// The names of earlier releases.
-pub use self::{SingleMessage as Message, SingleRecord as Record};
-
 /// One node of the system in which a single node serves.
 pub struct Single<M: StateMachine> {
     id: NodeId,

@@ -31,11 +31,8 @@ use crate::replica::{
     Description, Disk, Input, NoAudit, Output, Replica, Reply, Request, Setup, StartError, View,
 };
 
-// The names of earlier releases.
-pub use self::LastWrites as Cells;
-
 /// One node of the protocol in which the last writer wins.
-pub struct Timestamp {
+pub(crate) struct Timestamp {
     id: NodeId,
     others: BTreeSet<NodeId>,
     /// Whether the clients' clocks count, and not the node's own.
@@ -47,31 +44,31 @@ pub struct Timestamp {
 
 /// The timestamp that orders a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Stamp {
+pub(crate) struct Stamp {
     /// The time on the clock of the node that took the write, or of the client that sent it.
-    pub clock: Duration,
+    pub(crate) clock: Duration,
     /// The node that received the write.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// How many writes the receiving node had taken since its start. It orders writes with equal
     /// clock readings.
-    pub taken: u64,
+    pub(crate) taken: u64,
 }
 
 /// A timestamped write of one key. Removed keys stay, as `null`, so that a write from before the
 /// removal does not bring them back.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Write {
+pub(crate) struct Write {
     /// The key.
-    pub key: String,
+    pub(crate) key: String,
     /// The timestamp of the write.
-    pub stamp: Stamp,
+    pub(crate) stamp: Stamp,
     /// The written value; `null` for a removal.
-    pub value: Value,
+    pub(crate) value: Value,
 }
 
 /// The last write of each key.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct LastWrites(BTreeMap<String, (Stamp, Value)>);
+pub(crate) struct LastWrites(BTreeMap<String, (Stamp, Value)>);
 
 impl LastWrites {
     fn is_newer(&self, write: &Write) -> bool {

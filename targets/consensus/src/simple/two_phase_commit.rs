@@ -35,16 +35,13 @@ mod logs;
 mod message;
 mod participant;
 
-pub use logs::{
-    Logs, TwoPhaseRecord, TwoPhaseRecord as Record, TwoPhaseTransaction,
-    TwoPhaseTransaction as Transaction,
-};
-pub use message::{TwoPhaseMessage, TwoPhaseMessage as Message};
+pub(crate) use logs::{Logs, TwoPhaseRecord, TwoPhaseTransaction};
+pub(crate) use message::TwoPhaseMessage;
 
 use coordinator::Open;
 
 /// One node, which is the coordinator or a participant.
-pub struct TwoPhaseCommit<M: StateMachine> {
+pub(crate) struct TwoPhaseCommit<M: StateMachine> {
     id: NodeId,
     coordinator: NodeId,
     participants: BTreeSet<NodeId>,

@@ -11,7 +11,7 @@ use crate::replica::Disk;
 
 /// The durable state that results from all saved records.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct TikvDisk {
+pub(crate) struct TikvDisk {
     #[serde(with = "wire")]
     hard_state: HardState,
     /// The newest snapshot; of index 0 if there is none.
@@ -25,7 +25,7 @@ pub struct TikvDisk {
 
 /// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum TikvRecord {
+pub(crate) enum TikvRecord {
     /// The state that the crate needs persisted together. Were it saved in parts, a node could come
     /// back with entries that it does not know to be committed any more, and use an outdated set of
     /// members.

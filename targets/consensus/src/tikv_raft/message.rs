@@ -9,7 +9,7 @@ use crate::replica::Description;
 
 /// A message of the crate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct TikvMessage(#[serde(with = "wire")] pub(super) Message);
+pub(crate) struct TikvMessage(#[serde(with = "wire")] pub(super) Message);
 
 impl TikvMessage {
     pub(super) fn describe(&self) -> Description {

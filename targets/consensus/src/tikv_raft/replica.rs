@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use raft::eraftpb::Entry;
 use raft::prelude::ConfState;
 use raft::{Config, RawNode, ReadOnlyOption, StateRole};
 use slog::{Discard, Logger, o};
@@ -13,7 +12,7 @@ use crate::audit::{Cuts, Guarantees, LogAudit};
 use crate::machine::StateMachine;
 use crate::parts::ledger::Ledger;
 use crate::parts::settings::Settings;
-use crate::raft::{Index, Insight, Term};
+use crate::raft::Index;
 use crate::replica::node_id::NodeId;
 use crate::replica::{Description, Input, Output, Replica, Role, Setup, StartError, View};
 
@@ -104,7 +103,7 @@ impl<M: StateMachine> Replica for TikvRaft<M> {
             leader: self.leader(),
             commit: raft.raft_log.committed,
             applied: self.applied,
-            kept: self.last() - self.node.store().disk.base(),
+            kept: self.node.store().disk.last() - self.node.store().disk.base(),
             snapshot: self.node.store().disk.snapshot().get_metadata().index,
             elections: self.elections,
         }
@@ -154,29 +153,6 @@ fn start_raw_node(
 ) -> Result<RawNode<TikvLog>, StartError> {
     let logger = Logger::root(Discard, o!());
     RawNode::new(config, log, &logger).map_err(|error| setup.refuse(error.to_string()))
-}
-
-impl<M: StateMachine> Insight for TikvRaft<M> {
-    type Entry = Entry;
-
-    fn entries(record: &TikvRecord) -> &[Entry] {
-        match record {
-            TikvRecord::Ready { entries, .. } => entries,
-            TikvRecord::Snapshot { .. } => &[],
-        }
-    }
-
-    fn place(entry: &Entry) -> (Index, Term) {
-        (entry.index, entry.term)
-    }
-
-    fn last(&self) -> Index {
-        self.node.store().disk.last()
-    }
-
-    fn term_at(&self, index: Index) -> Option<Term> {
-        self.node.store().disk.term_at(index)
-    }
 }
 
 /// Which nodes answer reads, and how.

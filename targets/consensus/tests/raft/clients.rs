@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt};
 use testimony_consensus::NodeId;
-use testimony_consensus::raft::{Reply, Request};
+use testimony_consensus::replica::{Reply, Request};
 
 use crate::journal::{Journal, Push, Read, Response};
 use crate::world::World;

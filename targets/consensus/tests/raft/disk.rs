@@ -1,6 +1,6 @@
 //! A disk that keeps exactly what was saved on it.
 
-use testimony_consensus::raft::{Durable, Entry, Index, Output, Position, Snapshot, Term};
+use testimony_consensus::raft::{Durable, Index, Position, RaftEntry, RaftOutput, Snapshot, Term};
 
 use crate::journal::{Journal, Push};
 
@@ -12,14 +12,14 @@ pub(crate) struct Disk {
 
 impl Disk {
     /// Saves what an output wants saved.
-    pub(crate) fn execute(&mut self, output: &Output<Journal>) {
+    pub(crate) fn execute(&mut self, output: &RaftOutput<Journal>) {
         match output {
-            Output::SaveHardState { term, vote } => {
+            RaftOutput::SaveHardState { term, vote } => {
                 self.durable.term = *term;
                 self.durable.vote = *vote;
             }
-            Output::AppendEntries { entries } => self.append(entries),
-            Output::SaveSnapshot(snapshot) => self.save(snapshot),
+            RaftOutput::AppendEntries { entries } => self.append(entries),
+            RaftOutput::SaveSnapshot(snapshot) => self.save(snapshot),
             _ => {}
         }
     }
@@ -47,7 +47,7 @@ impl Disk {
         })
     }
 
-    fn append(&mut self, entries: &[Entry<Push>]) {
+    fn append(&mut self, entries: &[RaftEntry<Push>]) {
         let first = entries.first().expect("at least one entry is saved").index;
         let base = self.base().index;
         assert!(

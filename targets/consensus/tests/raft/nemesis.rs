@@ -7,7 +7,8 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use testimony_consensus::NodeId;
 use testimony_consensus::bug::Bug;
-use testimony_consensus::raft::{Config, Event, Input, Reply, Request, Role};
+use testimony_consensus::raft::{Config, Event, RaftInput, RaftRole};
+use testimony_consensus::replica::{Reply, Request};
 
 use crate::clients::Clients;
 use crate::journal::{Journal, Read, Response};
@@ -243,7 +244,7 @@ impl Run {
             Some(place) if self.chance.random_bool(0.8) => {
                 let envelope = self.world.wire.remove(place);
                 self.world
-                    .step_and_crash(id, Input::Message(envelope), survive);
+                    .step_and_crash(id, RaftInput::Message(envelope), survive);
             }
             _ => self.world.crash(id),
         }
@@ -321,7 +322,7 @@ impl Run {
     /// A node that believes it leads, which is not always the right one.
     fn any_leader(&mut self) -> Option<NodeId> {
         let running = self.world.running().into_iter();
-        let leads = |id: &NodeId| self.world.status(*id).role == Role::Leader;
+        let leads = |id: &NodeId| self.world.status(*id).role == RaftRole::Leader;
         running.filter(leads).choose(&mut self.chance)
     }
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, btree_map};
 
 use testimony_consensus::NodeId;
 use testimony_consensus::raft::{
-    Body, Entry, Envelope, Event, Index, Payload, Raft, Role, Status, Term,
+    Body, Envelope, Event, Index, Payload, Raft, RaftEntry, RaftRole, Status, Term,
 };
 
 use crate::disk::Disk;
@@ -26,7 +26,7 @@ pub(crate) struct Properties {
 }
 
 struct Committed {
-    entry: Entry<Push>,
+    entry: RaftEntry<Push>,
     /// The term in which a node knew that it is committed.
     known_in: Term,
 }
@@ -93,12 +93,12 @@ impl Properties {
     }
 
     /// Log Matching and Leader Append-Only: a node is about to save these entries.
-    pub(crate) fn appended(&mut self, was: &Status, disk: &Disk, entries: &[Entry<Push>]) {
+    pub(crate) fn appended(&mut self, was: &Status, disk: &Disk, entries: &[RaftEntry<Push>]) {
         if self.is_off {
             return;
         }
         let first = &entries[0];
-        if was.role == Role::Leader && first.term == was.term {
+        if was.role == RaftRole::Leader && first.term == was.term {
             assert_eq!(
                 first.index,
                 disk.last_index() + 1,
@@ -137,7 +137,7 @@ impl Properties {
         if status.applied != seen.applied {
             self.apply(raft, &status);
         }
-        let leads = (status.role == Role::Leader).then_some(status.term);
+        let leads = (status.role == RaftRole::Leader).then_some(status.term);
         if leads.is_some() && leads != seen.leads {
             self.elected(status.id, status.term);
             self.is_complete(raft, &status, 0);
@@ -145,7 +145,7 @@ impl Properties {
         if self.ledger.len() > before {
             let leaders = running.map(|raft| (raft, raft.status()));
             leaders
-                .filter(|(_, status)| status.role == Role::Leader)
+                .filter(|(_, status)| status.role == RaftRole::Leader)
                 .for_each(|(raft, status)| self.is_complete(raft, &status, before));
         }
         assert!(
@@ -174,7 +174,7 @@ impl Properties {
         let mut news = Vec::new();
         for index in (from + 1..=status.commit).rev() {
             let (payload, previous) = self.entries[&(index, term)].clone();
-            let entry = Entry {
+            let entry = RaftEntry {
                 index,
                 term,
                 payload,
@@ -214,7 +214,7 @@ impl Properties {
     /// Leader Completeness: what was committed in earlier terms is in a leader's log.
     fn is_complete(&self, raft: &Raft<Journal>, status: &Status, from: usize) {
         for committed in &self.ledger[from..] {
-            let Entry { index, term, .. } = committed.entry;
+            let RaftEntry { index, term, .. } = committed.entry;
             if index < status.first_index || committed.known_in >= status.term {
                 continue;
             }

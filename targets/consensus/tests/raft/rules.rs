@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::raft::{Config, Reply, Request, Role};
+use testimony_consensus::raft::{Config, RaftRole};
+use testimony_consensus::replica::{Reply, Request};
 
 use crate::journal::{Journal, Push, Read, Response};
 use crate::properties::Properties;
@@ -119,7 +120,7 @@ fn a_leader_that_is_cut_off_answers_no_read_and_steps_down() {
     world.pass(60);
     assert_eq!(world.reply(read), Some(&Reply::NotLeader { leader: None }));
     assert_eq!(world.reply(write), Some(&Reply::Uncertain));
-    assert_ne!(world.status(N1).role, Role::Leader);
+    assert_ne!(world.status(N1).role, RaftRole::Leader);
     assert_eq!(
         answer(&mut world, N1, push(session, 2, 8)),
         Some(Reply::NotLeader { leader: None })
@@ -176,7 +177,7 @@ fn a_round_of_an_earlier_term_does_not_confirm_a_read() {
     world.only(&[N2, N3]);
     let read = world.request(N1, Request::Query(Read));
     world.pass(4);
-    assert_eq!(world.status(N1).role, Role::Leader);
+    assert_eq!(world.status(N1).role, RaftRole::Leader);
     assert_eq!(world.reply(read), None);
 }
 
@@ -185,7 +186,7 @@ fn a_node_that_comes_back_deposes_nobody() {
     let (mut world, _) = led_by_n1(|_| {});
     world.only(&[N1, N2]);
     world.pass(100);
-    assert_eq!(world.status(N3).role, Role::PreCandidate);
+    assert_eq!(world.status(N3).role, RaftRole::PreCandidate);
     let term = world.status(N1).term;
     assert_eq!(world.status(N3).term, term);
     world.cut.clear();
@@ -286,13 +287,13 @@ fn a_removed_leader_steps_down_when_that_is_committed() {
         answer(&mut world, N1, Request::RemoveNode(N1)),
         Some(Reply::Done)
     );
-    assert_ne!(world.status(N1).role, Role::Leader);
+    assert_ne!(world.status(N1).role, RaftRole::Leader);
     world.pass(100);
     let leader = world.leader().unwrap();
     assert_eq!(world.status(leader).voters, [N2, N3]);
     assert_eq!(
         (world.status(N1).role, world.status(N1).elections),
-        (Role::Follower, 1)
+        (RaftRole::Follower, 1)
     );
 }
 
@@ -390,7 +391,7 @@ fn a_node_that_is_started_again_keeps_its_promise_to_a_leader() {
     world.settle();
     let read = world.request(leader, Request::Query(Read));
     assert!(world.reply(read).is_some());
-    assert_ne!(world.status(third).role, Role::Leader);
+    assert_ne!(world.status(third).role, RaftRole::Leader);
 }
 
 #[test]

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use testimony_consensus::NodeId;
 use testimony_consensus::raft::{
-    Body, Config, Durable, Entry, Envelope, Index, Input, Message, Output, Payload, Position, Raft,
-    StartError, Term,
+    Body, Config, Durable, Envelope, Index, Payload, Position, Raft, RaftEntry, RaftInput,
+    RaftMessage, RaftOutput, RaftStartError, Term,
 };
 
 use crate::journal::{Journal, Push};
@@ -17,16 +17,16 @@ fn voters(ids: &[u64]) -> BTreeSet<NodeId> {
     ids.iter().copied().map(NodeId).collect()
 }
 
-fn members(index: Index, term: Term, ids: &[u64]) -> Entry<Push> {
-    Entry {
+fn members(index: Index, term: Term, ids: &[u64]) -> RaftEntry<Push> {
+    RaftEntry {
         index,
         term,
         payload: Payload::Members(voters(ids)),
     }
 }
 
-fn session(index: Index, term: Term) -> Entry<Push> {
-    Entry {
+fn session(index: Index, term: Term) -> RaftEntry<Push> {
+    RaftEntry {
         index,
         term,
         payload: Payload::OpenSession,
@@ -38,7 +38,7 @@ fn at(term: Term, index: Index) -> Position {
 }
 
 /// Node 2 of three, with this log, in this term.
-fn node(term: Term, entries: Vec<Entry<Push>>) -> Raft<Journal> {
+fn node(term: Term, entries: Vec<RaftEntry<Push>>) -> Raft<Journal> {
     let config = Config::new(OWN, voters(&[1, 2, 3]));
     Raft::new(
         config,
@@ -53,20 +53,20 @@ fn node(term: Term, entries: Vec<Entry<Push>>) -> Raft<Journal> {
 
 /// The node's replies to a message from the leader.
 fn told(node: &mut Raft<Journal>, term: Term, body: Body<Push>) -> Vec<Body<Push>> {
-    let message = Message { term, body };
-    let outputs = node.step(Input::Message(Envelope {
+    let message = RaftMessage { term, body };
+    let outputs = node.step(RaftInput::Message(Envelope {
         from: LEADER,
         to: OWN,
         message,
     }));
     let said = outputs.into_iter().filter_map(|output| match output {
-        Output::Send(envelope) => Some(envelope.message.body),
+        RaftOutput::Send(envelope) => Some(envelope.message.body),
         _ => None,
     });
     said.collect()
 }
 
-fn append(previous: Position, entries: Vec<Entry<Push>>, commit: Index) -> Body<Push> {
+fn append(previous: Position, entries: Vec<RaftEntry<Push>>, commit: Index) -> Body<Push> {
     Body::Append {
         previous,
         entries,
@@ -142,16 +142,16 @@ fn entries_that_do_not_fit_are_refused_with_a_place_where_they_may() {
 #[test]
 fn an_old_leader_is_told_the_term() {
     let mut node = node(5, vec![session(1, 1)]);
-    let message = Message {
+    let message = RaftMessage {
         term: 4,
         body: append(at(1, 1), vec![session(2, 4)], 2),
     };
-    let outputs = node.step(Input::Message(Envelope {
+    let outputs = node.step(RaftInput::Message(Envelope {
         from: LEADER,
         to: OWN,
         message,
     }));
-    let [Output::Send(Envelope { message, .. })] = &outputs[..] else {
+    let [RaftOutput::Send(Envelope { message, .. })] = &outputs[..] else {
         panic!("{outputs:?}")
     };
     assert_eq!(message.term, 5);
@@ -178,16 +178,16 @@ fn a_vote_goes_to_one_candidate_of_a_term_and_only_to_a_log_as_good() {
     assert_eq!(told(&mut node, 3, ask(at(2, 2))), answer(true));
     assert_eq!(told(&mut node, 3, ask(at(2, 2))), answer(true));
     let from = NodeId(3);
-    let message = Message {
+    let message = RaftMessage {
         term: 3,
         body: ask(at(2, 2)),
     };
-    let outputs = node.step(Input::Message(Envelope {
+    let outputs = node.step(RaftInput::Message(Envelope {
         from,
         to: OWN,
         message,
     }));
-    let [Output::Send(Envelope { message, .. })] = &outputs[..] else {
+    let [RaftOutput::Send(Envelope { message, .. })] = &outputs[..] else {
         panic!("{outputs:?}")
     };
     assert_eq!(message.body, answer(false)[0]);
@@ -205,16 +205,16 @@ fn nobody_can_have_saved_gaps_or_falling_terms() {
     };
     assert_eq!(
         start(3, vec![session(1, 1), session(3, 1)]),
-        Err(StartError::Gap { after: 1, found: 3 })
+        Err(RaftStartError::Gap { after: 1, found: 3 })
     );
-    let falling = StartError::Terms {
+    let falling = RaftStartError::Terms {
         index: 2,
         found: 1,
         after: 2,
         term: 3,
     };
     assert_eq!(start(3, vec![session(1, 2), session(2, 1)]), Err(falling));
-    let unknown = StartError::Terms {
+    let unknown = RaftStartError::Terms {
         index: 1,
         found: 4,
         after: 0,

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use testimony_consensus::NodeId;
 use testimony_consensus::raft::{
-    Config, Envelope, Event, Input, Output, Raft, Reply, Request, Role, Status,
+    Config, Envelope, Event, Raft, RaftInput, RaftOutput, RaftRole, Status,
 };
+use testimony_consensus::replica::{Reply, Request};
 
 use crate::disk::Disk;
 use crate::journal::{Journal, Push};
@@ -85,7 +86,7 @@ impl World {
     /// The running leader of the latest term.
     pub(crate) fn leader(&self) -> Option<NodeId> {
         let statuses = self.running().into_iter().map(|id| self.status(id));
-        let leaders = statuses.filter(|status| status.role == Role::Leader);
+        let leaders = statuses.filter(|status| status.role == RaftRole::Leader);
         leaders
             .max_by_key(|status| status.term)
             .map(|status| status.id)
@@ -133,11 +134,11 @@ impl World {
     /// Lets time pass at one node only, until it leads.
     pub(crate) fn elect(&mut self, id: NodeId) {
         for _ in 0..BURST {
-            if self.status(id).role == Role::Leader {
+            if self.status(id).role == RaftRole::Leader {
                 return;
             }
             self.tick(id);
-            while self.status(id).role != Role::Leader && !self.wire.is_empty() {
+            while self.status(id).role != RaftRole::Leader && !self.wire.is_empty() {
                 self.deliver(0);
             }
         }
@@ -160,7 +161,7 @@ impl World {
     }
 
     pub(crate) fn tick(&mut self, id: NodeId) {
-        self.step(id, Input::Tick);
+        self.step(id, RaftInput::Tick);
     }
 
     /// Delivers the message at this place on the wire, unless its way is cut.
@@ -171,7 +172,7 @@ impl World {
             .get(&envelope.to)
             .is_some_and(|node| node.raft.is_some());
         if is_up && !self.cut.contains(&(envelope.from, envelope.to)) {
-            self.step(envelope.to, Input::Message(envelope));
+            self.step(envelope.to, RaftInput::Message(envelope));
         }
     }
 
@@ -180,12 +181,12 @@ impl World {
         self.tickets += 1;
         let ticket = self.tickets;
         self.unanswered.insert(ticket, id);
-        self.step(id, Input::Request { ticket, request });
+        self.step(id, RaftInput::Request { ticket, request });
         ticket
     }
 
     /// Steps a node, and carries out all of its outputs.
-    pub(crate) fn step(&mut self, id: NodeId, input: Input<Journal>) {
+    pub(crate) fn step(&mut self, id: NodeId, input: RaftInput<Journal>) {
         self.step_and_crash(id, input, None);
     }
 
@@ -193,7 +194,7 @@ impl World {
     pub(crate) fn step_and_crash(
         &mut self,
         id: NodeId,
-        input: Input<Journal>,
+        input: RaftInput<Journal>,
         survive: Option<usize>,
     ) {
         let node = self.nodes.get_mut(&id).unwrap();
@@ -209,23 +210,23 @@ impl World {
         }
     }
 
-    fn execute(&mut self, id: NodeId, was: &Status, output: Output<Journal>) {
+    fn execute(&mut self, id: NodeId, was: &Status, output: RaftOutput<Journal>) {
         let node = self.nodes.get_mut(&id).unwrap();
-        if let Output::AppendEntries { entries } = &output {
+        if let RaftOutput::AppendEntries { entries } = &output {
             self.properties.appended(was, &node.disk, entries);
         }
         node.disk.execute(&output);
         match output {
-            Output::Send(envelope) => {
+            RaftOutput::Send(envelope) => {
                 self.properties
                     .check_message(&self.nodes[&id].disk, &envelope);
                 self.wire.push(envelope);
             }
-            Output::Event(event) => {
+            RaftOutput::Event(event) => {
                 self.properties.told(id, &event);
                 self.events.push((id, event));
             }
-            Output::Reply { ticket, reply } => {
+            RaftOutput::Reply { ticket, reply } => {
                 let taker = self.unanswered.remove(&ticket);
                 assert_eq!(
                     taker,

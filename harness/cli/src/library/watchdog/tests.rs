@@ -1,9 +1,9 @@
 //! A protocol that stops in a step, and work that is only slow.
 
 use testimony_consensus::NodeId;
+use testimony_consensus::Single;
 use testimony_consensus::machine::store::Store;
 use testimony_consensus::replica::{Input, NoAudit, Output, Replica, Setup, StartError, View};
-use testimony_consensus::single::Single;
 use testimony_engine::{Nanos, Plan};
 
 use super::*;

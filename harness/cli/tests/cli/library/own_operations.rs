@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use testimony::consensus::single::Single;
 use testimony::protocol::*;
 use testimony::{Options, Outcome, hunt};
+use testimony_consensus::Single;
 
 /// The name `acquire` is also that of a bundled lock's call, and must not be treated as one.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

@@ -15,7 +15,7 @@ use crate::replica::{Audit, Breach, Output};
 
 /// Checks agreement on every batch that any node ever considered chosen.
 #[derive(Clone, Debug)]
-pub struct ChosenBatches<M: StateMachine> {
+pub(crate) struct ChosenBatches<M: StateMachine> {
     pub(super) agreement: Agreement<Position, Batch<M::Command>>,
 }
 

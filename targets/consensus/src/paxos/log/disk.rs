@@ -10,7 +10,7 @@ use crate::replica::Disk;
 
 /// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum LogRecord<C> {
+pub(crate) enum LogRecord<C> {
     /// The durable state of a position's acceptor and proposer.
     Open {
         /// The position in the log.
@@ -31,7 +31,7 @@ pub enum LogRecord<C> {
 
 /// A node's disk: its snapshot, and the newest record of each later position.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct LogDisk<C> {
+pub(crate) struct LogDisk<C> {
     pub(super) open: BTreeMap<Position, Kept<Batch<C>>>,
     pub(super) chosen: BTreeMap<Position, Batch<C>>,
     pub(super) snapshot: Option<PaxosSnapshot>,

@@ -17,7 +17,7 @@ pub(super) type Batch<C> = Arc<[Entry<C>]>;
 /// A message of the leaderless log.
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]
-pub struct LogMessage<M: StateMachine>(pub(super) LogBody<M>);
+pub(crate) struct LogMessage<M: StateMachine>(pub(super) LogBody<M>);
 
 #[derive(Serialize, Deserialize)]
 #[serde(bound = "")]

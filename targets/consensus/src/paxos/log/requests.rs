@@ -10,13 +10,13 @@ use crate::replica::{Reply, Request};
 
 /// A request as the log stores it. The node and the ticket identify it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Entry<C> {
+pub(crate) struct Entry<C> {
     /// The node that received the request.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// The ticket of the client's request.
-    pub ticket: u64,
+    pub(crate) ticket: u64,
     /// The action to apply.
-    pub action: Action<C>,
+    pub(crate) action: Action<C>,
 }
 
 impl<M: StateMachine> Paxos<M> {

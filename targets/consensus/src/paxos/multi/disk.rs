@@ -9,16 +9,16 @@ use crate::replica::Disk;
 
 /// The proposal accepted at a position.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Slot<C> {
+pub(crate) struct Slot<C> {
     /// The ballot of the accepted proposal.
-    pub ballot: Ballot,
+    pub(crate) ballot: Ballot,
     /// The accepted action.
-    pub action: Action<C>,
+    pub(crate) action: Action<C>,
 }
 
 /// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum MultiRecord<C> {
+pub(crate) enum MultiRecord<C> {
     /// This node has begun a round with this number.
     Round(u64),
     /// Nothing of lower ballots is accepted from now on.
@@ -36,7 +36,7 @@ pub enum MultiRecord<C> {
 
 /// The durable state that results from all saved records.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct MultiDisk<C> {
+pub(crate) struct MultiDisk<C> {
     pub(super) round: u64,
     pub(super) promised: Ballot,
     pub(super) slots: BTreeMap<Position, Slot<C>>,

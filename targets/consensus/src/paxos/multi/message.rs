@@ -8,7 +8,7 @@ use crate::replica::Description;
 
 /// A message of Multi-Paxos.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct MultiMessage<C>(pub(super) MultiBody<C>);
+pub(crate) struct MultiMessage<C>(pub(super) MultiBody<C>);
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum MultiBody<C> {

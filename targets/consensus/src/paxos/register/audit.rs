@@ -11,7 +11,7 @@ use crate::replica::{Audit, Breach, Output};
 
 /// Checks agreement on every proposal that any node ever considered chosen.
 #[derive(Clone, Debug, Default)]
-pub struct RegisterAudit {
+pub(crate) struct RegisterAudit {
     pub(super) agreement: Agreement<String, Proposal>,
 }
 

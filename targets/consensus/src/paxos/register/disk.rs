@@ -10,7 +10,7 @@ use crate::replica::Disk;
 
 /// A key's newest state.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct RegisterRecord {
+pub(crate) struct RegisterRecord {
     pub(super) key: String,
     pub(super) kept: Kept<Proposal>,
 }
@@ -18,7 +18,7 @@ pub struct RegisterRecord {
 /// The newest state of every key. The disk does not record that a value is chosen, since another
 /// round finds that out.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct RegisterDisk {
+pub(crate) struct RegisterDisk {
     pub(super) keys: BTreeMap<String, Kept<Proposal>>,
 }
 

@@ -8,7 +8,7 @@ use crate::replica::node_id::NodeId;
 
 /// A message about one key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct RegisterMessage {
+pub(crate) struct RegisterMessage {
     pub(super) key: String,
     pub(super) body: RegisterBody,
 }
@@ -23,11 +23,11 @@ pub(super) enum RegisterBody {
 
 /// A proposed value, with the request that proposed it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Proposal {
+pub(crate) struct Proposal {
     /// The node that received the request.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
     /// The ticket of the client's request.
-    pub ticket: u64,
+    pub(crate) ticket: u64,
     /// The proposed value.
-    pub value: Value,
+    pub(crate) value: Value,
 }

@@ -7,7 +7,7 @@ use crate::replica::Description;
 
 /// A message between a primary and a backup.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum BackupMessage<C> {
+pub(crate) enum BackupMessage<C> {
     /// An update that the primary has executed.
     Copy {
         /// The primary's epoch.

@@ -14,7 +14,7 @@ use crate::replica::{Audit, Breach, Output};
 /// The audit checks only the cells that a node saves with another node's tag. A node's own write
 /// may be lost in a crash before any other hears of it, and then the tag is free again.
 #[derive(Debug, Default)]
-pub struct OneValuePerTag {
+pub(crate) struct OneValuePerTag {
     values: BTreeMap<(String, Tag), Value>,
 }
 

@@ -11,25 +11,25 @@ use crate::replica::node_id::NodeId;
 
 /// Orders the values of a key. No two writes have the same.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Tag {
+pub(crate) struct Tag {
     /// Grows with every write that knows of earlier ones.
-    pub number: u64,
+    pub(crate) number: u64,
     /// The node that carried out the write.
-    pub node: NodeId,
+    pub(crate) node: NodeId,
 }
 
 /// A value and its tag.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Cell {
+pub(crate) struct Cell {
     /// The value's version. Of two values, the one with the higher tag is the later.
-    pub tag: Tag,
+    pub(crate) tag: Tag,
     /// The value; `null` if the key was never written.
-    pub value: Value,
+    pub(crate) value: Value,
 }
 
 /// A record that is saved atomically.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum QuorumRecord {
+pub(crate) enum QuorumRecord {
     /// How often the node has started. It is saved before the first operation after a start.
     Life(u64),
     /// The node has stored a value for a key.
@@ -43,14 +43,14 @@ pub enum QuorumRecord {
 
 /// All registers.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Cells {
+pub(crate) struct Cells {
     life: u64,
     cells: BTreeMap<String, Cell>,
 }
 
 impl Tag {
     /// A tag that is lower than the tag of any write.
-    pub const NONE: Tag = Tag {
+    pub(crate) const NONE: Tag = Tag {
         number: 0,
         node: NodeId(0),
     };

@@ -8,16 +8,16 @@ use crate::replica::Disk;
 
 /// Updates that are executed together, or not at all.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct TwoPhaseTransaction<C> {
+pub(crate) struct TwoPhaseTransaction<C> {
     /// The transaction's number. Numbers increase and are never reused, even after an abort.
-    pub number: u64,
+    pub(crate) number: u64,
     /// The transaction's updates.
-    pub updates: Vec<Update<C>>,
+    pub(crate) updates: Vec<Update<C>>,
 }
 
 /// A record that is saved atomically.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub enum TwoPhaseRecord<C> {
+pub(crate) enum TwoPhaseRecord<C> {
     /// A transaction is voted on, and if this is a participant it has voted for it.
     Prepared(TwoPhaseTransaction<C>),
     /// The transaction that was prepared has ended.
@@ -31,7 +31,7 @@ pub enum TwoPhaseRecord<C> {
 
 /// A node's disk.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Logs<C> {
+pub(crate) struct Logs<C> {
     /// The number of the latest transaction that was prepared.
     begun: u64,
     /// The number of the latest transaction that was committed.

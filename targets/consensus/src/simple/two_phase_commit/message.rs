@@ -7,7 +7,7 @@ use crate::replica::Description;
 
 /// A message of two-phase commit.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub enum TwoPhaseMessage<C> {
+pub(crate) enum TwoPhaseMessage<C> {
     /// The coordinator asks for a vote.
     Prepare {
         /// The transaction to vote on.

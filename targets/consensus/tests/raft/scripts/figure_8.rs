@@ -3,7 +3,8 @@
 use std::cell::Cell;
 
 use testimony_consensus::bug::Bug;
-use testimony_consensus::raft::{Body, Request};
+use testimony_consensus::raft::Body;
+use testimony_consensus::replica::Request;
 
 use super::script::{Letter, Script};
 

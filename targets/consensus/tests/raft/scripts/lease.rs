@@ -1,7 +1,7 @@
 //! A leader's lease (dissertation section 6.4.1). The tests choose when each message arrives.
 
 use testimony_consensus::NodeId;
-use testimony_consensus::raft::{Body, Role};
+use testimony_consensus::raft::{Body, RaftRole};
 
 use super::script::Script;
 
@@ -56,7 +56,7 @@ fn a_follower_that_learns_of_a_later_term_keeps_its_promise() {
     script.deliver(asked);
     let answers = [script.take(4, 3), script.take(5, 3)].concat();
     script.deliver(answers);
-    assert_eq!(script.role(3), Role::Candidate);
+    assert_eq!(script.role(3), RaftRole::Candidate);
     script.wire.clear();
     // Node 1 is heard by nodes 2 and 4, and so holds a lease.
     script.tick(&[1], 3);
@@ -77,5 +77,9 @@ fn a_follower_that_learns_of_a_later_term_keeps_its_promise() {
         elsewhere.is_none() || here.is_none_or(|sum| sum == 2),
         "{elsewhere:?} {here:?}"
     );
-    assert_ne!(script.role(3), Role::Leader, "within the lease of node 1");
+    assert_ne!(
+        script.role(3),
+        RaftRole::Leader,
+        "within the lease of node 1"
+    );
 }

@@ -3,18 +3,19 @@
 use std::collections::BTreeMap;
 
 use testimony_consensus::NodeId;
-use testimony_consensus::machine::counter::{Command, Counter, Query};
+use testimony_consensus::machine::counter::{Counter, CounterCommand, CounterQuery};
 use testimony_consensus::raft::{
-    Config, Durable, Envelope, Input, Output, Raft, Reply, Request, Role, Status,
+    Config, Durable, Envelope, Raft, RaftInput, RaftOutput, RaftRole, Status,
 };
+use testimony_consensus::replica::{Reply, Request};
 
-pub(crate) type Letter = Envelope<Command>;
+pub(crate) type Letter = Envelope<CounterCommand>;
 
 /// A cluster that replicates a counter. Nothing is delivered unless the test says so.
 pub(crate) struct Script {
     nodes: BTreeMap<u64, Raft<Counter>>,
     configs: BTreeMap<u64, Config>,
-    disks: BTreeMap<u64, Durable<Command>>,
+    disks: BTreeMap<u64, Durable<CounterCommand>>,
     /// The messages in flight.
     pub(crate) wire: Vec<Letter>,
     replies: BTreeMap<u64, Reply<Counter>>,
@@ -49,29 +50,29 @@ impl Script {
         self.nodes.insert(id, node.unwrap());
     }
 
-    fn step(&mut self, id: u64, input: Input<Counter>) {
+    fn step(&mut self, id: u64, input: RaftInput<Counter>) {
         let disk = self.disks.get_mut(&id).unwrap();
         for output in self.nodes.get_mut(&id).unwrap().step(input) {
             match output {
-                Output::SaveHardState { term, vote } => {
+                RaftOutput::SaveHardState { term, vote } => {
                     disk.term = term;
                     disk.vote = vote;
                 }
-                Output::AppendEntries { entries } => {
+                RaftOutput::AppendEntries { entries } => {
                     disk.entries.retain(|entry| entry.index < entries[0].index);
                     disk.entries.extend(entries);
                 }
-                Output::SaveSnapshot(_) => panic!("no script takes a snapshot"),
-                Output::Send(letter) => self.wire.push(letter),
-                Output::Reply { ticket, reply } => drop(self.replies.insert(ticket, reply)),
-                Output::Event(_) => {}
+                RaftOutput::SaveSnapshot(_) => panic!("no script takes a snapshot"),
+                RaftOutput::Send(letter) => self.wire.push(letter),
+                RaftOutput::Reply { ticket, reply } => drop(self.replies.insert(ticket, reply)),
+                RaftOutput::Event(_) => {}
             }
         }
     }
 
     pub(crate) fn tick(&mut self, ids: &[u64], times: u32) {
         for _ in 0..times {
-            ids.iter().for_each(|id| self.step(*id, Input::Tick));
+            ids.iter().for_each(|id| self.step(*id, RaftInput::Tick));
         }
     }
 
@@ -83,7 +84,7 @@ impl Script {
 
     pub(crate) fn deliver(&mut self, letters: Vec<Letter>) {
         for letter in letters {
-            self.step(letter.to.0, Input::Message(letter));
+            self.step(letter.to.0, RaftInput::Message(letter));
         }
     }
 
@@ -116,7 +117,7 @@ impl Script {
         lost: impl Fn(&Letter) -> bool,
     ) {
         for _ in 0..200 {
-            if self.role(id) == Role::Leader {
+            if self.role(id) == RaftRole::Leader {
                 return;
             }
             self.tick(&[id], 1);
@@ -128,7 +129,7 @@ impl Script {
     pub(crate) fn request(&mut self, id: u64, request: Request<Counter>) -> u64 {
         self.tickets += 1;
         let ticket = self.tickets;
-        self.step(id, Input::Request { ticket, request });
+        self.step(id, RaftInput::Request { ticket, request });
         ticket
     }
 
@@ -151,7 +152,7 @@ impl Script {
         sequence: u64,
         among: &[u64],
     ) -> Option<i64> {
-        let command = Command(1);
+        let command = CounterCommand(1);
         let ticket = self.request(
             id,
             Request::Apply {
@@ -169,7 +170,7 @@ impl Script {
 
     /// Sends a read to node `id`, and returns its ticket.
     pub(crate) fn ask(&mut self, id: u64) -> u64 {
-        self.request(id, Request::Query(Query))
+        self.request(id, Request::Query(CounterQuery))
     }
 
     /// The sum that a question was answered with, if it was.
@@ -184,7 +185,7 @@ impl Script {
         self.nodes[&id].status()
     }
 
-    pub(crate) fn role(&self, id: u64) -> Role {
+    pub(crate) fn role(&self, id: u64) -> RaftRole {
         self.status(id).role
     }
 }

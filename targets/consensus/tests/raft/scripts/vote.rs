@@ -2,13 +2,13 @@
 //! vote is persistent state).
 
 use testimony_consensus::bug::Bug;
-use testimony_consensus::raft::Role;
+use testimony_consensus::raft::RaftRole;
 
 use super::script::Script;
 
 /// Nodes 1 and 2 campaign in the same term. Node 3 votes for the first, is started again, and is
 /// asked by the second. Returns the roles of nodes 1 and 2.
-fn asked_twice(bug: Option<Bug>) -> [Role; 2] {
+fn asked_twice(bug: Option<Bug>) -> [RaftRole; 2] {
     let mut script = Script::new(3, |config| {
         config.pre_vote = false;
         config.bug = bug;
@@ -31,10 +31,13 @@ fn asked_twice(bug: Option<Bug>) -> [Role; 2] {
 
 #[test]
 fn a_vote_survives_a_restart() {
-    assert_eq!(asked_twice(None), [Role::Leader, Role::Candidate]);
+    assert_eq!(asked_twice(None), [RaftRole::Leader, RaftRole::Candidate]);
 }
 
 #[test]
 fn with_the_bug_a_restart_gives_a_term_two_leaders() {
-    assert_eq!(asked_twice(Some(Bug::VoteNotPersisted)), [Role::Leader; 2]);
+    assert_eq!(
+        asked_twice(Some(Bug::VoteNotPersisted)),
+        [RaftRole::Leader; 2]
+    );
 }
