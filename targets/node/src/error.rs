@@ -9,7 +9,6 @@ use crate::storage::StorageError;
 
 /// Why a node could not start, or had to stop.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum NodeError {
     /// Something else holds the address, or it is not this machine's.
     #[error("cannot listen on {address} for {purpose}: choose an address that is free")]

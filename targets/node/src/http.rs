@@ -44,7 +44,7 @@ use testimony_consensus::replica::{Reply, Request};
 use tokio::time::timeout;
 
 use crate::options::NodeOptions;
-use crate::service::{AnyService, Silence};
+use crate::service::{Service, Silence};
 
 mod answer;
 mod operation;
@@ -61,7 +61,7 @@ pub(crate) struct HttpState {
     /// Where clients reach the other nodes.
     peer_addresses: BTreeMap<NodeId, SocketAddr>,
     request_timeout: Duration,
-    service: Box<dyn AnyService>,
+    service: Box<dyn Service>,
 }
 
 /// The limit on a request's body, small enough for a full batch of entries to fit into one frame.
@@ -149,7 +149,7 @@ fn refused(status: StatusCode, why: &str) -> Answer {
 }
 
 impl HttpState {
-    pub(crate) fn new(options: &NodeOptions, service: Box<dyn AnyService>) -> Self {
+    pub(crate) fn new(options: &NodeOptions, service: Box<dyn Service>) -> Self {
         let peers = options.peers.iter();
         HttpState {
             id: options.id,

@@ -9,8 +9,10 @@
 //! connects them: one thread steps the core, saves what it wants saved, and only then lets
 //! messages and answers leave.
 //!
-//! The interface for clients talks to a [`Service`]. A system that does not implement `Replica` can
-//! implement that, and run under [`serve_service`].
+//! The interface for clients talks to a `Service`, which openraft's server implements too, since it
+//! is no `Replica`.
+//!
+//! This crate is internal: none of it is promised to users, and it may change in any release.
 
 mod bundled;
 mod error;
@@ -30,7 +32,6 @@ pub use self::openraft::serve_openraft;
 pub use bundled::serve_bundled;
 pub use error::NodeError;
 pub use options::{NodeOptions, PeerAddress};
-pub use server::node::{Addresses, Node};
-pub use server::process::{serve, serve_service};
-pub use service::{Service, Silence, Traffic};
+pub use server::node::Node;
+pub use server::process::serve;
 pub use storage::StorageError;

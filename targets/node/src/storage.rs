@@ -20,7 +20,6 @@ pub(crate) use durable_log::{DurableLog, OpenedLog};
 
 /// Why durable state could not be read or written.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum StorageError {
     /// The system refused an operation on a file.
     #[error("cannot {doing} {}", path.display())]

@@ -66,7 +66,7 @@ impl Cluster {
         };
         let mut options = self.book.options(id, self.folder.path(), voters);
         (self.adjust)(&mut options);
-        let node = Node::<Raft<Store>>::start(options).await.unwrap();
+        let node = Node::start::<Raft<Store>>(options).await.unwrap();
         let (stop, stopped) = oneshot::channel();
         let task = tokio::spawn(node.run(async { drop(stopped.await) }));
         self.running.insert(id, Running { stop, task });
@@ -546,7 +546,7 @@ async fn options_that_contradict_each_other_are_refused() {
     let check = async |adjust: fn(&mut NodeOptions), expected: &str| {
         let mut options = book.options(NodeId(1), folder.path(), &book.ids());
         adjust(&mut options);
-        let error = Node::<Raft<Store>>::start(options)
+        let error = Node::start::<Raft<Store>>(options)
             .await
             .expect_err(expected)
             .to_string();
@@ -574,7 +574,7 @@ async fn an_address_that_is_taken_is_named() {
         .unwrap();
     let mut options = book.options(NodeId(1), folder.path(), &book.ids());
     options.http_listen = taken.local_addr().unwrap();
-    let error = Node::<Raft<Store>>::start(options)
+    let error = Node::start::<Raft<Store>>(options)
         .await
         .expect_err("the address is taken")
         .to_string();

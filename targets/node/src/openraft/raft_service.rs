@@ -8,6 +8,7 @@
 
 use std::collections::BTreeSet;
 
+use futures_util::future::BoxFuture;
 use openraft::error::{CheckIsLeaderError, ClientWriteError, RaftError};
 use openraft::raft::ClientWriteResponse;
 use openraft::{ChangeMembers, EmptyNode, ServerState};
@@ -18,7 +19,7 @@ use testimony_consensus::{NodeId, Update};
 use super::machine::Machine;
 use super::types::{LogId, Raft, Types};
 use crate::peers::Counters;
-use crate::service::{Service, Silence, Traffic};
+use crate::service::{Asked, Service, Traffic};
 
 /// One node, as its clients see it.
 pub(crate) struct RaftService {
@@ -28,10 +29,12 @@ pub(crate) struct RaftService {
 }
 
 impl Service for RaftService {
-    const SESSIONS: bool = true;
+    fn has_sessions(&self) -> bool {
+        true
+    }
 
-    async fn ask(&self, request: Request<Store>) -> Result<Reply<Store>, Silence> {
-        Ok(self.answer(request).await)
+    fn ask(&self, request: Request<Store>) -> Asked<'_> {
+        Box::pin(async move { Ok(self.answer(request).await) })
     }
 
     fn view(&self) -> View {
@@ -62,8 +65,8 @@ impl Service for RaftService {
         Some(self.machine.applied())
     }
 
-    fn state(&self) -> Option<(u64, Vec<u8>)> {
-        Some(self.machine.encoded())
+    fn state(&self) -> BoxFuture<'_, Option<(u64, Vec<u8>)>> {
+        Box::pin(async { Some(self.machine.encoded()) })
     }
 
     fn traffic(&self) -> Traffic {

@@ -11,7 +11,7 @@ use tokio::sync::{oneshot, watch};
 
 use super::{CoreStatus, Work};
 use crate::peers::Counters;
-use crate::service::{AnyService, Asked, Silence, Traffic};
+use crate::service::{Asked, Service, Silence, Traffic};
 
 /// Hands requests to a core that runs, and reports its role and progress.
 pub(crate) struct Handle {
@@ -21,7 +21,7 @@ pub(crate) struct Handle {
     pub(crate) has_sessions: bool,
 }
 
-impl AnyService for Handle {
+impl Service for Handle {
     fn has_sessions(&self) -> bool {
         self.has_sessions
     }

@@ -15,7 +15,7 @@ use crate::error::NodeError;
 use crate::http::{self, HttpState};
 use crate::listen::listen;
 use crate::options::NodeOptions;
-use crate::service::AnyService;
+use crate::service::Service;
 
 /// How long requests that are under way at the end may still take.
 const DRAIN: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ impl HttpServer {
     /// Listens where the options say.
     pub(crate) fn open(
         options: &NodeOptions,
-        service: Box<dyn AnyService>,
+        service: Box<dyn Service>,
     ) -> Result<Self, NodeError> {
         let listener = listen(options.http_listen, "clients")?;
         let no_address = "cannot learn the address of a socket";

@@ -1,7 +1,6 @@
 //! One running node: opens its data, binds its sockets, and runs until it is told to stop.
 
 use std::fmt;
-use std::marker::PhantomData;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -26,13 +25,7 @@ use crate::storage::StorageError;
 const WORK_MAX: usize = 8192;
 
 /// A node whose core runs and whose sockets listen. [`Node::run`] serves clients.
-pub struct Node<R: Servable> {
-    running: Running,
-    protocol: PhantomData<fn() -> R>,
-}
-
-/// A [`Node`] of any protocol.
-pub(crate) struct Running {
+pub struct Node {
     id: NodeId,
     peer: SocketAddr,
     http_server: HttpServer,
@@ -43,45 +36,29 @@ pub(crate) struct Running {
 
 /// Where a node listens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Addresses {
+pub(crate) struct Addresses {
     /// The address for other nodes.
-    pub peer: SocketAddr,
+    pub(crate) peer: SocketAddr,
     /// The address for clients.
-    pub http: SocketAddr,
+    pub(crate) http: SocketAddr,
 }
 
-impl<R: Servable> Node<R> {
-    /// Opens the data directory, listens, and lets the core run.
+impl Node {
+    /// Opens the data directory, listens, and lets the core of the protocol `R` run.
     ///
     /// # Errors
     /// If the options contradict each other, the data cannot be trusted or is in use, or an address
     /// is taken.
-    pub async fn start(options: NodeOptions) -> Result<Self, NodeError> {
-        Ok(Node {
-            running: Running::start(Protocol::of::<R>(), options).await?,
-            protocol: PhantomData,
-        })
+    pub async fn start<R: Servable>(options: NodeOptions) -> Result<Self, NodeError> {
+        Node::start_protocol(Protocol::of::<R>(), options).await
     }
 
-    /// Where the node listens.
-    pub fn addresses(&self) -> Addresses {
-        self.running.addresses()
-    }
-
-    /// Serves clients until `shutdown` resolves, then stops: requests under way are finished, and
-    /// everything is on the disk when it returns.
-    ///
-    /// # Errors
-    /// If the disk fails.
-    pub async fn run(self, shutdown: impl Future<Output = ()>) -> Result<(), NodeError> {
-        self.running.run(shutdown).await
-    }
-}
-
-impl Running {
     /// Starts a server node: restores its replica from the disk, listens for other nodes and for
     /// clients, and runs the replica on a thread of its own.
-    pub(crate) async fn start(protocol: Protocol, options: NodeOptions) -> Result<Self, NodeError> {
+    pub(crate) async fn start_protocol(
+        protocol: Protocol,
+        options: NodeOptions,
+    ) -> Result<Self, NodeError> {
         options.check()?;
         let RecoveredReplica {
             status,
@@ -116,7 +93,7 @@ impl Running {
         };
         let exit_receiver = spawn(move || run_event_loop(channels))?;
 
-        Ok(Running {
+        Ok(Node {
             id: options.id,
             peer: peer_address,
             http_server,
@@ -133,7 +110,12 @@ impl Running {
         }
     }
 
-    pub(crate) async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), NodeError> {
+    /// Serves clients until `shutdown` resolves, then stops: requests under way are finished, and
+    /// everything is on the disk when it returns.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub async fn run(mut self, shutdown: impl Future<Output = ()>) -> Result<(), NodeError> {
         let mut early = None;
         let over = async {
             tokio::select! {
@@ -153,13 +135,13 @@ impl Running {
     }
 }
 
-impl<R: Servable> fmt::Debug for Node<R> {
+impl fmt::Debug for Node {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Addresses { peer, http } = self.addresses();
         write!(
             out,
             "{} at {peer} for peers and {http} for clients",
-            self.running.id
+            self.id
         )
     }
 }

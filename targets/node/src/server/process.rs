@@ -8,11 +8,13 @@ use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::Servable;
 use tokio::signal::unix::{SignalKind, signal};
 
+#[cfg(feature = "systems")]
 use super::http_server::HttpServer;
-use super::node::{Addresses, Running};
+use super::node::{Addresses, Node};
 use super::protocol::Protocol;
 use crate::error::NodeError;
 use crate::options::NodeOptions;
+#[cfg(feature = "systems")]
 use crate::service::Service;
 
 /// Runs a node of a protocol until `shutdown` resolves, or until SIGTERM or SIGINT. Its first line
@@ -36,7 +38,7 @@ async fn serve_protocol(
     let stop = shutdown_or_signal(shutdown)?;
     warn_of(options.bug)?;
     let id = options.id;
-    let node = Running::start(protocol, options).await?;
+    let node = Node::start_protocol(protocol, options).await?;
     announce(id, node.addresses())?;
     node.run(stop).await
 }
@@ -48,10 +50,11 @@ async fn serve_protocol(
 ///
 /// # Errors
 /// If the address for clients is taken.
-pub async fn serve_service<S: Service>(
+#[cfg(feature = "systems")]
+pub(crate) async fn serve_service(
     options: &NodeOptions,
     peer: std::net::SocketAddr,
-    service: S,
+    service: impl Service + 'static,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), NodeError> {
     let stop = shutdown_or_signal(shutdown)?;
