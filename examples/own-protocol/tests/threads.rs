@@ -8,8 +8,8 @@ use std::collections::HashMap;
 use std::sync::{Barrier, Mutex};
 use std::thread;
 
+use testimony::history::{Answer, Call, Ending, Header, Model, Recorder, Reply, Value};
 use testimony::{CheckOptions, Error, Outcome, Report};
-use testimony_history::{Answer, Call, Ending, Header, Model, Recorder, Reply, Value};
 
 const CLIENTS: u64 = 4;
 const ROUNDS: u64 = 10;

@@ -1,5 +1,9 @@
 //! Tests replicated systems from `cargo test`, with the outcomes and guards of the command line.
 //!
+//! The names that the manual and the examples use are promised: in this crate, and where they
+//! import them from `testimony-history`, `testimony-checker` or `testimony-consensus`. All else in
+//! Testimony's crates is internal.
+//!
 // The doctest in the guide to async protocols needs the feature `async`.
 #![cfg_attr(any(feature = "async", not(doctest)), doc = include_str!("../manual/guides/async-protocol.md"))]
 //!
@@ -32,7 +36,6 @@ pub use library::checking::{CheckOptions, check};
 pub use library::options::Options;
 pub use library::report::{Counts, Error, Report};
 pub use library::simulating::{hunt, shrink, simulate};
-pub use testimony_consensus as consensus;
 pub use testimony_report::RunOutcome as Outcome;
 
 /// All that a protocol needs to show its log, and to say what it promises:
@@ -41,6 +44,33 @@ pub mod audit {
     pub use testimony_consensus::audit::*;
     #[cfg(feature = "async")]
     pub use testimony_sim::AuditedAsync;
+}
+
+/// Judges a [`History`](history::History) in memory, by a bundled model or by one of your own.
+pub mod checker {
+    pub use testimony_checker::{
+        Accusation, Algorithm, Budget, ConfirmedBy, Counterexample, CycleEdge, Difficulty,
+        Exhausted, Explanation, Judgement, Model, Note, PartitionWitness, Reason, Standing,
+        Verdict, Why, Witness, check, models,
+    };
+}
+
+/// The interface of a protocol and of its state machine, and the bundled Raft.
+pub mod consensus {
+    pub use testimony_consensus::{NodeId, machine, replica};
+
+    /// The bundled Raft, which can replicate a state machine of your own.
+    pub mod raft {
+        pub use testimony_consensus::raft::Raft;
+    }
+}
+
+/// Records what clients saw: into a file for [`check`], or in memory for [`checker::check`].
+pub mod history {
+    pub use testimony_history::{
+        Answer, Builder, Call, Ending, Function, Header, History, InjectionState, Model, OpId,
+        Operation, Origin, Outcome, Position, Recorder, Reply, Stamp, Value,
+    };
 }
 
 /// All that the adapter of a protocol needs: `use testimony::protocol::*`.
