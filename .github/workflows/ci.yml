@@ -15,7 +15,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          # `cargo install --git` cannot fetch from a shallow clone.
+          # ci/api/check needs the last release, and `cargo install --git` a full clone.
           fetch-depth: 0
       - uses: actions/cache@v5
         with:
@@ -25,10 +25,6 @@ jobs:
           key: cargo-${{ runner.os }}-${{ matrix.parts }}-${{ hashFiles('Cargo.lock', 'rust-toolchain.toml') }}
       # Ubuntu keeps network namespaces from programs that it does not know.
       - run: sudo sysctl -e -w kernel.apparmor_restrict_unprivileged_userns=0
-      # Prebuilt, so that ci/api/check does not compile it.
-      - uses: taiki-e/install-action@v2
-        with:
-          tool: cargo-semver-checks@0.51.0
       - run: rustup target add aarch64-apple-darwin aarch64-unknown-linux-gnu
       - run: .ci/run ${{ matrix.parts }}
       - run: ci/platforms/check aarch64-unknown-linux-gnu
