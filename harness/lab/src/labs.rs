@@ -4,5 +4,3 @@ pub mod compose;
 pub mod external;
 pub(crate) mod local;
 pub mod maelstrom;
-
-pub use testimony_sim as sim;

@@ -3,7 +3,7 @@
 //! The engine decides what to do. This crate does it and verifies that it took effect. [`run()`]
 //! starts local processes, [`compose::run`] starts containers, [`external::run`] uses a cluster
 //! that already runs, and [`maelstrom::run`] starts programs that speak over their standard
-//! streams. [`sim`] simulates.
+//! streams. The crate `testimony-sim` simulates.
 //!
 //! `labs` holds one folder for each. The real-time labs implement the trait in `lab` and share the
 //! loop in `run`, which writes the `recording`. `link` and `namespaces` are the two kinds of
@@ -21,7 +21,7 @@ mod run;
 #[cfg(test)]
 mod testing;
 
-pub use labs::{compose, external, maelstrom, sim};
+pub use labs::{compose, external, maelstrom};
 pub use namespaces::{clocks, disks, netns, packets};
 
 pub use lab::death::Death;

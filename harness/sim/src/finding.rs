@@ -21,35 +21,9 @@ pub struct SimOptions {
     pub until_breach: bool,
 }
 
-/// A simulated run, with what [`Simulated`] has no field for.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct SimRun {
-    /// The run's summary and its files.
-    pub simulated: Simulated,
-    /// The run's findings about its nodes.
-    pub findings: Vec<finding::Finding>,
-    /// What the run's triggers saw and injected, if the plan has any.
-    pub strikes: Option<StrikeLog>,
-    /// For how much of the run the cluster served.
-    pub served: Served,
-    /// The distinct lines that the nodes would have logged as real servers.
-    pub log: BTreeSet<String>,
-    /// The rare states in which the audit has never seen the cluster.
-    #[doc(hidden)]
-    pub unreached: Vec<&'static str>,
-    /// What the simulator observed at the end of the run.
-    pub ending: EndRecord,
-    /// Why the simulator ended the run early, if it did.
-    pub broke_off: Option<BreakOff>,
-    /// The time from which the plan counts the times of its faults.
-    #[doc(hidden)]
-    pub faults_began: Option<Nanos>,
-}
-
 /// A simulated run that came to its end.
 #[derive(Clone, Debug)]
-pub struct Simulated {
+pub struct SimRun {
     /// The summary of the run.
     pub summary: RunSummary,
     /// The bytes of `history.jsonl`.
@@ -66,6 +40,22 @@ pub struct Simulated {
     pub deaths: Vec<String>,
     /// The run's cost in messages and time.
     pub costs: Costs,
+    /// The run's findings about its nodes.
+    pub findings: Vec<finding::Finding>,
+    /// What the run's triggers saw and injected, if the plan has any.
+    pub strikes: Option<StrikeLog>,
+    /// For how much of the run the cluster served.
+    pub served: Served,
+    /// The distinct lines that the nodes would have logged as real servers.
+    pub log: BTreeSet<String>,
+    /// The rare states in which the audit has never seen the cluster.
+    pub unreached: Vec<&'static str>,
+    /// What the simulator observed at the end of the run.
+    pub ending: EndRecord,
+    /// Why the simulator ended the run early, if it did.
+    pub broke_off: Option<BreakOff>,
+    /// The time from which the plan counts the times of its faults.
+    pub faults_began: Option<Nanos>,
 }
 
 /// An invariant that did not hold.

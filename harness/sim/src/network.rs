@@ -17,7 +17,6 @@ const LATENCY: Delay = Delay {
 };
 
 /// All directed links between nodes.
-#[doc(hidden)]
 pub struct SimNetwork {
     messages: Moments,
     calls: Moments,
@@ -54,7 +53,6 @@ struct Link {
 
 /// Identifies a message in flight, so that the network can decide on arrival whether it is lost.
 #[derive(Clone, Copy, Debug)]
-#[doc(hidden)]
 pub struct Passage {
     link: u32,
     resets: u32,
@@ -71,6 +69,7 @@ pub(super) enum Delivery {
 }
 
 impl SimNetwork {
+    /// The links between this many nodes, whose delays and losses follow the seed.
     pub fn new(seed: u64, nodes: usize) -> Self {
         SimNetwork {
             messages: Moments::new(seed, "messages"),

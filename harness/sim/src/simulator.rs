@@ -52,7 +52,6 @@ impl Simulator {
     }
 
     /// Runs this protocol with operations of the user's own, whichever workload a plan names.
-    #[doc(hidden)]
     pub fn with_operations<R: Replica, O: OwnOperations<Machine = R::Machine>>() -> Self {
         Simulator {
             run: |simulation| run_replica::<R>(simulation, Vocabulary::of_own::<O>()),
@@ -63,13 +62,11 @@ impl Simulator {
     }
 
     /// What the protocol promises under the mode and the settings of a plan.
-    #[doc(hidden)]
     pub fn guarantees(self, plan: &Plan) -> Guarantees {
         (self.guarantees)(plan)
     }
 
     /// Runs a plan only to show it to the observer, and discards the result.
-    #[doc(hidden)]
     pub fn observe(self, plan: &Plan, observer: Observer) {
         // Ignore an error, since the observer has already seen all that led to it.
         let _ = (self.run)(Simulation {
@@ -81,7 +78,6 @@ impl Simulator {
     }
 
     /// The same simulator, which shows each of its runs to the watcher.
-    #[doc(hidden)]
     #[must_use]
     pub fn watched_by(self, watcher: &'static dyn RunWatcher) -> Self {
         Simulator {
@@ -91,7 +87,6 @@ impl Simulator {
     }
 
     /// The same simulator, whose runs heal their faults and end once `is_interrupted` says so.
-    #[doc(hidden)]
     #[must_use]
     pub fn interrupted_by(self, is_interrupted: fn() -> bool) -> Self {
         Simulator {

@@ -34,7 +34,7 @@ use testimony_engine::{
 use super::client::{Client, Heard, Rules};
 use super::cores::{Compared, Cores, Letter};
 use super::finding::standstill::{Breakpoint, Standstill};
-use super::finding::{Costs, Finding, SimError, SimOptions, SimRun, Simulated};
+use super::finding::{Costs, Finding, SimError, SimOptions, SimRun};
 use super::liveness::Liveness;
 use super::network::{Passage, SimNetwork, TrafficCounts};
 use super::node::Node;
@@ -607,16 +607,14 @@ impl<'a> World<'a> {
 
         Ok(SimRun {
             // The run's summary and the contents of its files.
-            simulated: Simulated {
-                summary,
-                history: files.history,
-                injections: files.injections,
-                status: files.status,
-                story: files.story,
-                breach: self.breach,
-                deaths: self.why_broken,
-                costs: self.costs,
-            },
+            summary,
+            history: files.history,
+            injections: files.injections,
+            status: files.status,
+            story: files.story,
+            breach: self.breach,
+            deaths: self.why_broken,
+            costs: self.costs,
             // Further observations, for the verdict and the report.
             findings: self.conductor.monitor().findings(),
             // Only the faults that an event triggered. `injections` has all faults.

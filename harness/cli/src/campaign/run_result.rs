@@ -355,8 +355,7 @@ impl RunResult {
                 // Judging consumes the run, so take its measurements first.
                 let mut result = RunResult::take_statistics(id, &mut run);
                 if measures_failover {
-                    let files = &run.simulated;
-                    result.failover = failover_in(&lines(&files.injections), &lines(&files.status));
+                    result.failover = failover_in(&lines(&run.injections), &lines(&run.status));
                 }
                 result.judge_simulation(&plan, run, limits);
                 result
@@ -370,8 +369,8 @@ impl RunResult {
     /// Moves a simulated run's counts and logs into a result that is yet to be judged.
     fn take_statistics(id: RunId, run: &mut SimRun) -> Self {
         RunResult {
-            virtual_micros: micros(run.simulated.costs.length.into()),
-            summary: run.simulated.summary.clone(),
+            virtual_micros: micros(run.costs.length.into()),
+            summary: run.summary.clone(),
             strikes: run.strikes.take().unwrap_or_default(),
             served: run.served,
             has_unlisted_probes: run.ending.observations.has_unlisted_probes,

@@ -9,7 +9,7 @@ use testimony_engine::Plan;
 use testimony_history::{Event, Property};
 use testimony_report::decide;
 use testimony_report::{Decision, HarmKind, Report, RunOutcome, Violation};
-use testimony_sim::Simulated;
+use testimony_sim::SimRun;
 
 use crate::files::history_file::HistoryFile;
 use crate::files::run_folder::RunEnd;
@@ -58,20 +58,20 @@ impl Assessed {
 }
 
 /// The events of a run that has no folder.
-pub(crate) fn events(plan: &Plan, run: &Simulated) -> Option<Vec<Event>> {
+pub(crate) fn events(plan: &Plan, run: &SimRun) -> Option<Vec<Event>> {
     let mut file = history_of(plan, run)?;
     file.recall_all().ok()?;
     Some(file.recording.events)
 }
 
-fn history_of(plan: &Plan, run: &Simulated) -> Option<HistoryFile> {
+fn history_of(plan: &Plan, run: &SimRun) -> Option<HistoryFile> {
     let source = Source::of_bytes(run.history.clone());
     HistoryFile::read_lines(String::new(), source, &as_recorded(plan)).ok()
 }
 
 /// The kind of damage, such as a lost write, that this run's report would name. Finding it takes
 /// longer than the verdict.
-pub(crate) fn harm(plan: &Plan, run: &Simulated, limits: &Limits) -> Option<HarmKind> {
+pub(crate) fn harm(plan: &Plan, run: &SimRun, limits: &Limits) -> Option<HarmKind> {
     let limits = limits.for_fixed_bytes();
     let injections = injections(run);
     let judged = JudgedHistory::judge_recorded(history_of(plan, run)?, &limits).ok()?;
@@ -84,7 +84,7 @@ pub(crate) fn harm(plan: &Plan, run: &Simulated, limits: &Limits) -> Option<Harm
 }
 
 /// The faults that the run injected.
-pub(crate) fn injections(run: &Simulated) -> Vec<InjectionRecord> {
+pub(crate) fn injections(run: &SimRun) -> Vec<InjectionRecord> {
     let records = serde_json::Deserializer::from_slice(&run.injections).into_iter();
     records.map_while(Result::ok).collect()
 }

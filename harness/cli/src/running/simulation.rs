@@ -34,8 +34,8 @@ pub(crate) fn perform(
 
     // The faults come first, since without their excuses the history may accuse a correct system.
     let saved = folder
-        .write("injections.jsonl", &run.simulated.injections)
-        .and_then(|()| folder.write("history.jsonl", &run.simulated.history));
+        .write("injections.jsonl", &run.injections)
+        .and_then(|()| folder.write("history.jsonl", &run.history));
     write_optional_files(&run, folder);
     let Err(failure) = saved else {
         return Ok(run_end(run));
@@ -43,11 +43,11 @@ pub(crate) fn perform(
 
     // A full disk must not hide a violation, so the run is judged from memory.
     let unsaved = Some(Unsaved {
-        history: std::mem::take(&mut run.simulated.history),
-        injections: simulated::injections(&run.simulated),
+        history: std::mem::take(&mut run.history),
+        injections: simulated::injections(&run),
     });
     console::tell_failure(&failure);
-    run.simulated.deaths.push(failure.in_a_sentence());
+    run.deaths.push(failure.in_a_sentence());
     Ok(RunEnd {
         unsaved,
         ..run_end(run)
@@ -63,39 +63,38 @@ fn write_optional_files(run: &SimRun, folder: &RunFolder) {
     if !run.findings.is_empty() {
         console::warn_on_error(folder.write(Finding::FILE, &Finding::to_lines(&run.findings)));
     }
-    console::warn_on_error(folder.write("status.jsonl", &run.simulated.status));
-    console::warn_on_error(folder.write("story.jsonl", &run.simulated.story));
+    console::warn_on_error(folder.write("status.jsonl", &run.status));
+    console::warn_on_error(folder.write("story.jsonl", &run.story));
 }
 
 /// Judges a simulated run that has no folder.
 pub(crate) fn judge(plan: &Plan, mut run: SimRun, limits: &Limits) -> Assessed {
-    let history = std::mem::take(&mut run.simulated.history);
-    let injections = simulated::injections(&run.simulated);
+    let history = std::mem::take(&mut run.history);
+    let injections = simulated::injections(&run);
     simulated::judge(plan, history, &run_end(run), &injections, limits)
 }
 
 /// What the harness knows of a simulated run.
 fn run_end(run: SimRun) -> RunEnd {
-    let ended = run.simulated;
-    let has_silence = matches!(ended.summary.recovery, Recovery::NotRecovered { .. });
+    let has_silence = matches!(run.summary.recovery, Recovery::NotRecovered { .. });
     RunEnd {
         silence_is_excused: has_silence && run.findings.is_empty(),
-        summary: ended.summary,
+        summary: run.summary,
         findings: run.findings,
-        why_broken: ended.deaths,
+        why_broken: run.deaths,
         broke_off: run.broke_off,
         ending: Some(run.ending),
-        breach: ended.breach,
-        costs: Some(ended.costs),
+        breach: run.breach,
+        costs: Some(run.costs),
         ..RunEnd::default()
     }
 }
 
 /// Whether two runs of the plan give the same answers, states and faults at the same times.
 pub(crate) fn repeats(simulator: Simulator, plan: &Plan) -> Result<bool, Failure> {
-    let run = || match simulator.run(plan, SimOptions::default()) {
-        Ok(run) => Ok(run.simulated),
-        Err(error) => Err(Failure::Broken(error.into())),
+    let run = || {
+        let run = simulator.run(plan, SimOptions::default());
+        run.map_err(|error| Failure::Broken(error.into()))
     };
     let first = run()?;
     let second = run()?;
@@ -161,7 +160,7 @@ mod tests {
             let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
             POLLS_LEFT.store(seed * 13 % 200, Ordering::Relaxed);
             let run = simulator.run(&plan, SimOptions::default()).unwrap();
-            assert!(run.simulated.summary.interrupted, "seed {seed}");
+            assert!(run.summary.interrupted, "seed {seed}");
             let outcome = judge(&plan, run, &Limits::default()).outcome;
             assert_eq!(outcome, RunOutcome::Broken, "seed {seed}");
         }

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use testimony_engine::{Plan, Scenario};
-use testimony_lab::sim::{SimOptions, simulate};
+use testimony_sim::{SimOptions, simulate};
 
 const SEED: u64 = 7;
 const TIME: Duration = Duration::from_secs(8);

@@ -6,7 +6,7 @@ use prerequisites::{cluster_seeds, seeds};
 use testimony_checker::{Budget, Verdict};
 use testimony_engine::{FaultKind, NemesisDraft, Plan, Recovery, Scenario};
 use testimony_history::{Event, Process, ReadOptions, read};
-use testimony_lab::sim::{SimOptions, Simulated, simulate};
+use testimony_sim::{SimOptions, SimRun, simulate};
 
 #[cfg(slow_tests)]
 mod majorities;
@@ -26,7 +26,7 @@ fn plan(seed: u64, change: impl FnOnce(&mut Scenario)) -> Plan {
     Plan::resolve(draft, &testimony_systems::bundled::raft::info()).expect("the plan is possible")
 }
 
-fn run(plan: &Plan) -> Simulated {
+fn run(plan: &Plan) -> SimRun {
     simulate(
         plan,
         SimOptions {
@@ -37,7 +37,7 @@ fn run(plan: &Plan) -> Simulated {
     .expect("it can be simulated")
 }
 
-fn judge(plan: &Plan, run: &Simulated) -> Verdict {
+fn judge(plan: &Plan, run: &SimRun) -> Verdict {
     let recording = read(run.history.as_slice(), &ReadOptions::default()).expect("well-formed");
     let (history, _) = recording.history(plan.model()).expect("it fits the model");
     testimony_checker::check_recorded(plan.model(), None, &history, &Budget::for_tests()).verdict
@@ -99,7 +99,7 @@ fn a_story_tells_the_injections_that_took_effect() {
 }
 
 /// The clients' events until everything was healed.
-fn work(plan: &Plan, run: &Simulated) -> Vec<Event> {
+fn work(plan: &Plan, run: &SimRun) -> Vec<Event> {
     let recording = read(run.history.as_slice(), &ReadOptions::default()).expect("well-formed");
     let end = u64::try_from((plan.warm_up + plan.time).as_nanos()).expect("a short run");
     let events = recording.events.into_iter();

@@ -36,7 +36,6 @@ pub fn keep_panics_quiet() {
 
 /// Runs `work`, and prints the first panic of a node with its backtrace, despite
 /// [`keep_panics_quiet`].
-#[doc(hidden)]
 pub fn with_panics_printed<T>(work: impl FnOnce() -> T) -> T {
     IS_PRINTED.set(true);
     let result = work();

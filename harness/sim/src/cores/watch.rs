@@ -26,7 +26,6 @@ pub trait RunWatcher: fmt::Debug + RefUnwindSafe + Sync {
 
 /// Something that a node does.
 #[derive(Debug)]
-#[doc(hidden)]
 pub struct NodeActivity<'a> {
     /// The index in the plan of the node that acts.
     pub place: usize,
@@ -43,7 +42,6 @@ pub struct NodeActivity<'a> {
 
 /// The kind of a [`NodeActivity`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[doc(hidden)]
 pub enum Activity {
     /// A start, a message, a request or a save.
     Input,

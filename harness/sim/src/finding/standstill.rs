@@ -5,7 +5,6 @@ use testimony_engine::{Nanos, NodeName, ProcessId};
 
 /// Where a simulated run is to stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Breakpoint {
     /// Before the first event at this time or later.
     Time(Nanos),
@@ -17,7 +16,6 @@ pub enum Breakpoint {
 
 /// A simulated run at its breakpoint.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Standstill {
     /// The virtual time.
     pub time: Nanos,
@@ -29,7 +27,6 @@ pub struct Standstill {
 
 /// The state of one replica.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct StoppedReplica {
     /// The replica's node.
     pub node: NodeName,

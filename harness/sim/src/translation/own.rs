@@ -159,7 +159,6 @@ fn call_of(function: &str, argument: &Value) -> Call {
 }
 
 /// The operation that a call stands for, if the machine has it.
-#[doc(hidden)]
 pub fn decode_call<M: StateMachine>(call: &Call) -> Option<OperationOf<M>> {
     let argument = call.value.as_ref().map(from_value).unwrap_or_default();
     let variant = match call.f.name() {
@@ -187,7 +186,6 @@ pub(super) fn answer(response: &Json) -> Answer {
 }
 
 /// The response that an answer stands for, if the machine has it.
-#[doc(hidden)]
 pub fn decode_response<M: StateMachine>(answer: &Answer) -> Option<M::Response> {
     // A reader of histories puts the answer to a call without an argument into `value`.
     let told = answer.result.as_ref().or(answer.value.as_ref());

@@ -123,6 +123,7 @@ mod tests {
 
     use super::{CATCHING_UP_MESSAGES_MAX, MESSAGES_MAX};
     use crate::finding::SimOptions;
+    use crate::simulator::Simulator;
     use crate::world::OWN_TARGET;
 
     const WINDOW: u64 = 10_000;
@@ -202,7 +203,9 @@ mod tests {
         let draft =
             Scenario::from_toml("lab = 'sim'\nseed = 0\ntime = '1s'\ninjections = []").unwrap();
         let plan = Plan::resolve(draft, &target).unwrap();
-        let run = crate::simulate_replica::<R>(&plan, SimOptions::default()).unwrap();
+        let run = Simulator::of::<R>()
+            .run(&plan, SimOptions::default())
+            .unwrap();
         run.deaths.iter().any(|why| why.contains("a storm"))
     }
 

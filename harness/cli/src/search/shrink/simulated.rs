@@ -156,7 +156,7 @@ impl<'a> SimulatedTrials<'a> {
                 if pinned.injections.len() >= best.injections.len() {
                     return None;
                 }
-                let events = simulated::events(&part, &run.simulated)?;
+                let events = simulated::events(&part, &run)?;
                 self.listed(&pinned, &events)
             });
             if let Some(listed) = listed {
@@ -216,7 +216,7 @@ impl<'a> SimulatedTrials<'a> {
         self.print_progress_if_due(step);
 
         let run = self.simulator.run(plan, self.simulator_options()).ok()?;
-        self.allowance.note_events(run.simulated.costs.events);
+        self.allowance.note_events(run.costs.events);
         let verdict = simulation::judge(plan, run.clone(), &self.limits.for_verdict());
 
         // A smaller plan is of no use if even a fixed system would fail it.
@@ -225,7 +225,7 @@ impl<'a> SimulatedTrials<'a> {
         }
 
         let signature = verdict.signature.as_deref();
-        let harm = || simulated::harm(plan, &run.simulated, self.limits);
+        let harm = || simulated::harm(plan, &run, self.limits);
         let is_shown = self.symptom.is_shown(signature, &run.findings, harm);
         is_shown.then_some(run)
     }

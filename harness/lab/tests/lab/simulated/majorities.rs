@@ -12,7 +12,7 @@ use super::*;
 const TIME: Duration = Duration::from_secs(6);
 
 /// A run of so many nodes in which the last `dead` are dead for all the time of faults.
-fn run_with_dead(target: &str, nodes: u32, dead: u32) -> (Plan, Simulated) {
+fn run_with_dead(target: &str, nodes: u32, dead: u32) -> (Plan, SimRun) {
     let last = (nodes - dead + 1..=nodes).map(|number| Selector::Node(NodeName::numbered(number)));
     let injection = PlannedInjection {
         id: 1,
@@ -37,7 +37,7 @@ fn a_minority_may_die_and_a_majority_stops(target: &str) {
         let nodes = 2 * faulty + 1;
         let (_, few) = run_with_dead(target, nodes, faulty);
         let (plan, many) = run_with_dead(target, nodes, faulty + 1);
-        let served = |run: &Simulated| run.summary.completed_during_faults;
+        let served = |run: &SimRun| run.summary.completed_during_faults;
         assert!(served(&few) > 500, "{target}, {nodes}: {}", served(&few));
         // Calls in flight when the nodes died may still be answered.
         assert!(served(&many) < 50, "{target}, {nodes}: {}", served(&many));
@@ -71,7 +71,7 @@ fn registers_on_majorities_serve_while_a_majority_lives() {
 }
 
 /// Simulates a run whose leader is killed and never comes back.
-fn without_its_leader(target: &str, seed: u64) -> Simulated {
+fn without_its_leader(target: &str, seed: u64) -> SimRun {
     let plan = plan_for(target, seed, |draft| {
         draft.time = Some(TIME);
         draft.nemesis = Some(NemesisDraft::only([FaultKind::LoseLeader]));

@@ -22,7 +22,7 @@ fn with(kind: WorkloadKind) -> impl Fn(&mut Scenario) {
     }
 }
 
-fn is_linearizable(target: &str, change: impl Fn(&mut Scenario)) -> Simulated {
+fn is_linearizable(target: &str, change: impl Fn(&mut Scenario)) -> SimRun {
     let plan = plan_for(target, 3, change);
     let run = run(&plan);
     assert_eq!(run.breach, None, "{target}");
@@ -107,7 +107,7 @@ fn members_come_and_go_and_logs_stay_short_if_there_are_snapshots() {
 }
 
 /// A run in which a new node takes the place of `n5`.
-fn with_a_new_node(target: &str, snapshot_every: &str) -> Simulated {
+fn with_a_new_node(target: &str, snapshot_every: &str) -> SimRun {
     is_linearizable(target, |draft| {
         draft.settings = [("snapshot-every".to_owned(), snapshot_every.to_owned())].into();
         draft.injections = Some(vec![PlannedInjection {
@@ -129,7 +129,7 @@ struct CatchUp {
     most: u64,
 }
 
-fn caught_up(run: &Simulated) -> CatchUp {
+fn caught_up(run: &SimRun) -> CatchUp {
     let story = String::from_utf8_lossy(&run.story);
     let snapshot = |line: &str| line.contains("\"n5\"") && line.contains("takes over a snapshot");
     let last = run.status.trim_ascii_end().rsplit(|byte| *byte == b'\n');

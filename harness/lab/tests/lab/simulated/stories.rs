@@ -4,7 +4,7 @@ use testimony_engine::{Happening, Moment, Nanos};
 
 use super::*;
 
-fn story_of(run: &Simulated) -> Vec<Moment> {
+fn story_of(run: &SimRun) -> Vec<Moment> {
     let lines = run.story.split(|byte| *byte == b'\n');
     let lines = lines.filter(|line| !line.is_empty());
     lines

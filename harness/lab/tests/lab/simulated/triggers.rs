@@ -3,7 +3,6 @@
 use testimony_engine::hunt::{Hunt, Style, failover_in};
 use testimony_engine::plan::Choices;
 use testimony_engine::{InjectionRecord, Plan, Shortcoming};
-use testimony_lab::sim;
 
 use super::*;
 
@@ -84,14 +83,14 @@ fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
     let mut strikes = 0;
     for seed in (0..12).filter(|seed| ![Style::Usual, Style::Staged].contains(&hunt.style(*seed))) {
         let plan = plan_of(&hunt, seed);
-        let struck = sim::run(&plan, SimOptions::default()).unwrap();
-        let log = struck.strikes.unwrap();
+        let struck = simulate(&plan, SimOptions::default()).unwrap();
+        let log = struck.strikes.as_ref().unwrap();
         strikes += log.injections.len();
-        let pinned = plan.pinned(&log);
-        let events = work(&plan, &struck.simulated);
+        let pinned = plan.pinned(log);
+        let events = work(&plan, &struck);
         let pinned = Plan::from_toml(&pinned.scripted(&events).to_toml()).unwrap();
         let again = simulate(&pinned, SimOptions::default()).unwrap();
-        let timeline = |run: &Simulated| {
+        let timeline = |run: &SimRun| {
             let records: Vec<InjectionRecord> = lines(&run.injections);
             let mut times = Vec::from_iter(
                 records
@@ -101,13 +100,13 @@ fn the_plan_that_lists_the_strikes_and_calls_of_a_run_gives_the_same_history() {
             times.sort_unstable();
             times
         };
-        assert_eq!(timeline(&again), timeline(&struck.simulated), "{seed}");
+        assert_eq!(timeline(&again), timeline(&struck), "{seed}");
         let answers = |run| {
             let answer = |event: Event| (event.process, event.kind, event.key, event.value);
             Vec::from_iter(work(&plan, run).into_iter().map(answer))
         };
         let listed = answers(&again);
-        let aimed = answers(&struck.simulated);
+        let aimed = answers(&struck);
         assert_eq!(
             listed
                 .iter()
@@ -186,9 +185,9 @@ fn a_node_stays_away_until_it_has_missed_its_backlog_and_then_gets_a_snapshot() 
         "nemesis = 'none'\n[[triggers]]\non = { calm = '3.5s' }\nstrike = 'kill'\ntimes = 1\n\
          duration = '1m'\nuntil = { updates = 1200, rate = 1000 }",
     );
-    let run = sim::run(&plan, SimOptions::default()).unwrap();
+    let run = simulate(&plan, SimOptions::default()).unwrap();
     let log = run.strikes.unwrap();
-    assert_eq!(run.simulated.summary.leader_changes, 0);
+    assert_eq!(run.summary.leader_changes, 0);
     assert_eq!((log.backlog, &run.findings[..]), (Some(1_200), &[][..]));
     assert!(
         (1..10).contains(&log.injections[0].duration.as_secs()),
@@ -196,8 +195,7 @@ fn a_node_stays_away_until_it_has_missed_its_backlog_and_then_gets_a_snapshot() 
     );
     assert_eq!(plan.pinned(&log).injections, log.injections);
     assert!(
-        run.simulated
-            .costs
+        run.costs
             .messages
             .iter()
             .any(|message| message.kind.contains("snapshot"))
@@ -213,7 +211,7 @@ fn a_replica_that_does_not_catch_up_after_the_run_has_diverged() {
              site_delays = {{ a-b = '0s', a-c = '30s', b-c = '30s' }}\n\
              [script]\ncalls = [{{ at = '1s', client = 0, node = 'n1', f = 'write', key = '1', value = '1' }}]"
         ));
-        let run = sim::run(&plan, SimOptions::default()).unwrap();
+        let run = simulate(&plan, SimOptions::default()).unwrap();
         Vec::from_iter(run.findings.into_iter().map(|finding| finding.cause))
     };
     assert_eq!(findings("10s"), ["divergence: no convergence"]);
