@@ -20,7 +20,8 @@ use std::{fs, io};
 use database::Workload;
 use reading::{Followed, followed, scanned};
 use testimony_checker::Budget;
-use testimony_checker::transactions::{Follower, Question, Standing, Survey};
+use testimony_checker::Standing;
+use testimony_checker::transactions::{Follower, Question, Survey};
 use testimony_history::{Header, Level, Transactions};
 
 fn main() -> io::Result<()> {
@@ -138,7 +139,8 @@ fn judge(history: &Transactions, has_real_time: bool) -> String {
         steps: 1 << 30,
         ..Budget::for_tests()
     };
-    let (judgement, found) = Survey::of(history, &question, &budget).conclude(&budget);
+    let (judgement, found) =
+        Survey::of(history, &question, &budget).conclude(&budget, &|explain| explain(&budget));
     let open = found
         .levels
         .iter()

@@ -7,7 +7,6 @@ pub mod oracle;
 pub mod own;
 pub(crate) mod recorded;
 mod stream;
-#[doc(hidden)]
 pub mod trace;
 pub(crate) mod typed;
 
@@ -80,9 +79,8 @@ pub fn decide_recorded<'a>(
     for_object!(model, B => decide_by::<B>(model, initial, history, budget))
 }
 
-/// Replays a witness for a recorded history; see
-/// [`verify_witness`](crate::verify_witness). A history that the model
-/// cannot read has no witness: the error is the text that says why.
+/// Replays a witness for a recorded history, in linear time. A history that the model cannot read
+/// has no witness: the error is the text that says why.
 pub fn verify_recorded(
     model: Kind,
     initial: Option<&Value>,
@@ -163,7 +161,6 @@ impl<'a, I, O> Decision<'a, I, O> {
 
     /// The tracer of the typed model that [`decide`] was given, for a caller that does not know
     /// the model's type.
-    #[doc(hidden)]
     pub fn tracer(&self) -> Option<&Tracer<'a, I, O>> {
         self.tracer.as_ref()
     }

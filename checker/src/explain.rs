@@ -12,8 +12,7 @@ pub(crate) mod words;
 use testimony_core::RecordedHistory;
 
 use crate::spec::decode::{Decode, decode_key};
-use crate::spec::explanation::Explained;
-pub use crate::spec::explanation::{Accusation, CycleEdge, Explanation, NAMED, Why};
+use crate::spec::explanation::{Explained, Explanation};
 use scene::Scene;
 use wording::{NameAnchor, Wording};
 use words::Words;

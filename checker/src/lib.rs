@@ -3,10 +3,10 @@
 //! Concurrent processes called an object, and every call and answer was written down: a
 //! [`History`](testimony_core::History). It is linearizable if one order of the operations
 //! explains all answers, in which an operation that ended before another began comes before it
-//! (Herlihy and Wing 1990). [`check()`] finds such an order and hands it over as a [`Witness`],
-//! which [`verify_witness`] replays in linear time; or it finds that there is none, and hands over
-//! a small [`Counterexample`] with the contradiction in words; or it runs out of its [`Budget`] and
-//! says so. There is no bool, and undecided is never green.
+//! (Herlihy and Wing 1990). [`check`] finds such an order and hands it over as a [`Witness`],
+//! which a small verifier has replayed in linear time; or it finds that there is none, and hands
+//! over a small [`Counterexample`] with the contradiction in words; or it runs out of its [`Budget`]
+//! and says so. There is no bool, and undecided is never green.
 //!
 //! # In a test of one's own
 //!
@@ -60,10 +60,13 @@
 //! taken effect at any time after its call, or never. One that failed for certain counts as if it
 //! had not been called.
 //!
-//! # What is in it
+//! # What is promised
 //!
-//! - [`models`]: registers, compare-and-set, maps, counters, sets, queues, mutexes, logs, for one's
-//!   own use and for recorded histories ([`check_recorded`]).
+//! The names that the manual and the examples use are promised: [`Model`], [`check`], [`Budget`],
+//! [`Verdict`] with its evidence, and the bundled [`models`]. `testimony::checker` has them too.
+//! All else is internal, and may change in any release:
+//!
+//! - [`check_recorded`]: the bundled models, for recorded histories.
 //! - The general search, good for any model: windowed, depth-first, with an exact memory of dead
 //!   configurations. What it prunes, and why nothing is lost, is said where it is done.
 //! - What is known of the bundled models beyond their steps, to make searches short or superfluous.
@@ -80,9 +83,9 @@ mod consistency;
 mod decide;
 mod entry;
 pub mod examination;
-pub mod explain;
+mod explain;
 mod objects;
-pub mod online;
+mod online;
 mod parallel;
 pub mod promises;
 mod search;
@@ -103,37 +106,28 @@ pub mod transactions;
 use porcupine_rs as _;
 
 pub use entry::columns::decide_compact;
-#[doc(hidden)]
-pub use entry::trace;
 pub use entry::{Decision, check, check_recorded, decide, decide_recorded, verify_recorded};
-pub use entry::{beginning, oracle, own};
-pub use explain::{Accusation, CycleEdge, Explanation, Why};
-pub use model::Model;
-pub use online as stream;
+pub use entry::{beginning, oracle, own, trace};
+pub use online::{Stream, StreamLimits, StreamSize, StreamVerdict, Ticket, Tickets, Violation};
 pub use shrink::Preface;
 pub use shrink::reductions::{ELIDED, GIVEN, JOINED, LATEST, OVERWRITES, SUMMED_UP};
 pub use spec::budget::Budget;
-pub use spec::{budget, model, verdict, witness};
-pub use stream::{Stream, StreamLimits, StreamSize, StreamVerdict, Ticket, Violation};
-pub use verdict::{
+pub use spec::explanation::{Accusation, CycleEdge, Explanation, NAMED, Why};
+pub use spec::model::Model;
+pub use spec::verdict::{
     Algorithm, ConfirmedBy, Counterexample, Difficulty, Exhausted, Judgement, Note,
     PartitionWitness, Reason, Standing, Verdict, Witness,
 };
-pub use witness::{WitnessError, verify_witness};
+pub use spec::witness::WitnessError;
 
-/// The entry points: a history and a model in, a judgement out.
-pub mod check {
-    pub use crate::entry::*;
-    pub use crate::examination;
-}
-
-/// The bundled models. Each is one object; [`Keyed`](models::Keyed) makes a map of objects of it.
+/// The bundled models. Each is one object; [`Keyed`](models::keyed::Keyed) makes a map of objects
+/// of it.
 pub mod models {
-    pub use crate::objects::counter::model::{self as counter, Counter};
-    pub use crate::objects::log::model::{self as log, Log};
-    pub use crate::objects::mutex::model::{self as mutex, Mutex};
-    pub use crate::objects::queue::model::{self as queue, Queue};
-    pub use crate::objects::register::model::{self as cell, Cell};
-    pub use crate::objects::set::model::{self as set, Set};
-    pub use crate::spec::keyed::{self, Keyed, KeyedInput};
+    pub use crate::objects::counter::model as counter;
+    pub use crate::objects::log::model as log;
+    pub use crate::objects::mutex::model as mutex;
+    pub use crate::objects::queue::model as queue;
+    pub use crate::objects::register::model as cell;
+    pub use crate::objects::set::model as set;
+    pub use crate::spec::keyed;
 }

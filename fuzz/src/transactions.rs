@@ -1,10 +1,10 @@
 //! What is claimed of any bytes as transactions: the scanner agrees with the general readers, and
 //! every level with brute force.
 
-use testimony_checker::transactions::{Question, Standing, Survey, oracle};
-use testimony_checker::{Budget, Reason, Verdict};
+use testimony_checker::transactions::{Question, Survey, oracle};
+use testimony_checker::{Budget, Reason, Standing, Verdict};
 use testimony_history::{
-    Format, ReadOptions, Recording, Transaction, Transactions, read, scan_transactions,
+    FirstValues, Format, ReadOptions, Recording, Transaction, Transactions, read, scan_transactions,
 };
 
 /// The most transactions that brute force is asked about.
@@ -30,7 +30,9 @@ pub fn reads_and_judges(bytes: &[u8]) {
         ..ReadOptions::default()
     };
     if let Some(columns) = scan_transactions(&mut &*bytes, &options) {
-let scanned = columns.transactions.expect("the scanner gives transactions");
+        let scanned = columns
+            .transactions
+            .expect("the scanner gives transactions");
         let recording = read(bytes, &ReadOptions::default()).expect("the scanner read it");
         let expected = Transactions::of_recording(&recording).expect("the scanner paired it");
         assert_eq!(all(&scanned), all(&expected));
@@ -55,7 +57,8 @@ fn judge(recording: &Recording) {
         steps: 100_000,
         ..Budget::for_tests()
     };
-    let (judgement, assessment) = Survey::of(&history, &question, &budget).conclude(&budget);
+    let (judgement, assessment) =
+        Survey::of(&history, &question, &budget).conclude(&budget, &|explain| explain(&budget));
     if let Verdict::Undecided(why) = judgement.verdict {
         assert!(
             !matches!(why.reason, Reason::EvidenceFailed(_)),
@@ -70,7 +73,7 @@ fn judge(recording: &Recording) {
         return;
     }
     for (level, standing) in assessment.levels {
-        let holds = oracle::holds(&transactions, level).expect("they are few");
+        let holds = oracle::holds(&FirstValues::new(), &transactions, level).expect("they are few");
         let expected = if holds {
             Standing::Holds
         } else {

@@ -5,7 +5,7 @@ use testimony_core::{Model as Kind, RecordedHistory, Value};
 use crate::objects::for_object;
 use crate::spec::decode::{Decode, decode};
 use crate::spec::keyed::Keyed;
-pub use crate::spec::oracle::{MOST_OPERATIONS, is_linearizable};
+pub use crate::spec::oracle::is_linearizable;
 
 /// [`is_linearizable`] for a recorded history and a bundled model; the error says why the model
 /// cannot read it.

@@ -47,7 +47,6 @@ impl OwnModel {
 
     /// The tracer of this model. A trace counts only if there is no [`failure`](OwnModel::failure)
     /// afterwards, since a program that has failed seems to refuse every call.
-    #[doc(hidden)]
     pub fn tracer(&self, budget: &Budget) -> Tracer<'_> {
         self.limit_bytes(budget.bytes / 2);
         let judge = Box::new(OwnJudge::of(self));

@@ -48,7 +48,6 @@ pub enum KeyVerdict<'a> {
 
 /// A legal order. Operations are numbered as in the history that was traced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Trace {
     /// The initial state in words.
     pub start: String,
@@ -62,7 +61,6 @@ pub struct Trace {
 
 /// An operation at its place in an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct TraceStep {
     /// The operation's number.
     pub operation: usize,
@@ -76,7 +74,6 @@ pub struct TraceStep {
 
 /// An operation that real time allows after the end of an order, but that does not continue it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct DeadEnd {
     /// The operation's number.
     pub operation: usize,

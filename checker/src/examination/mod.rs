@@ -30,46 +30,23 @@ use crate::promises::guarantees::guarantees;
 use crate::spec::partition::malformed;
 
 /// The most operations that are examined, so that it is done within seconds and a gigabyte.
-pub const MOST_OPERATIONS: usize = 2_000_000;
+const MOST_OPERATIONS: usize = 2_000_000;
+
+/// The search for the guarantees. It leaves them unknown once its flag is raised.
+pub type GuaranteeSearch<'a> = &'a dyn Fn(Option<Arc<AtomicBool>>) -> Guarantees;
 
 /// Examines a recorded history of registers, maps, logs, sets or counters. Each key starts as
 /// `initial`. O(n log n) time and O(n) memory in the number of operations and the length of all
 /// answers, whatever the verdict, and a bounded search.
 ///
+/// If the history was read with a `clock_error`, in nanoseconds, each lag is the least that the
+/// clocks allow. `within` runs the only part that searches, so that the caller can put a time limit
+/// on it.
+///
 /// # Errors
 /// A text that says why the history cannot be examined: another model, an operation that makes no
-/// sense to the model, or more than [`MOST_OPERATIONS`].
+/// sense to the model, or too many operations.
 pub fn examine(
-    model: Kind,
-    initial: Option<&Value>,
-    history: &RecordedHistory,
-) -> Result<Examination, String> {
-    examine_with_clock_error(model, initial, history, 0)
-}
-
-/// Like [`examine`], for a history that was read with a clock error, in nanoseconds. Each lag is
-/// then the least that the clocks allow.
-///
-/// # Errors
-/// Those of [`examine`].
-pub fn examine_with_clock_error(
-    model: Kind,
-    initial: Option<&Value>,
-    history: &RecordedHistory,
-    clock_error: u64,
-) -> Result<Examination, String> {
-    examine_within(model, initial, history, clock_error, &|search| search(None))
-}
-
-/// The search for the guarantees. It leaves them unknown once its flag is raised.
-pub type GuaranteeSearch<'a> = &'a dyn Fn(Option<Arc<AtomicBool>>) -> Guarantees;
-
-/// Like [`examine_with_clock_error`], but `within` runs the only part that searches, so that the
-/// caller can put a time limit on it.
-///
-/// # Errors
-/// Those of [`examine`].
-pub fn examine_within(
     model: Kind,
     initial: Option<&Value>,
     history: &RecordedHistory,

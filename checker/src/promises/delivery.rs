@@ -21,7 +21,6 @@ use crate::spec::verdict::Reason;
 
 /// The elements that queues acknowledged and never delivered. It displays as a clause for a report.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Undelivered {
     /// The elements whose enqueue completed, and the initial ones.
     pub acknowledged: u64,

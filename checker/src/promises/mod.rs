@@ -34,9 +34,8 @@ use crate::sorting::{Sorting, sorted_once};
 use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 use crate::spec::partition::malformed;
-pub use crate::spec::verdict::Standing;
 use crate::spec::verdict::{
-    Algorithm, Counterexample, Exhausted, Judgement, Reason, Verdict, Witness,
+    Algorithm, Counterexample, Exhausted, Judgement, Reason, Standing, Verdict, Witness,
 };
 use attempt::{Attempt, Failure, Suspects, by_key, counts, excerpt};
 use decide::{Decider, LikelyMoment, Moments};
@@ -63,8 +62,7 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
     let (history, _) = recording
         .history(model)
         .map_err(|error| error.to_string())?;
-    let inquiry =
-        || Inquiry::with_clock_error(model, initial, &history, budget, header.clock_error());
+    let inquiry = || Inquiry::of(model, initial, &history, budget, header.clock_error());
     Ok(match header.promise()?.or(Promise::only_for(model)) {
         Some(promise) if one_pass::covers(promise) => {
             let history = CompactHistory::of(model, &history);
@@ -206,21 +204,11 @@ enum PromiseRole {
 }
 
 impl<'a> Inquiry<'a> {
-    /// Finds the linearizable keys. Each key starts as `initial`.
-    pub fn of(
-        model: Model,
-        initial: Option<&'a Value>,
-        history: &'a RecordedHistory,
-        budget: &Budget,
-    ) -> Self {
-        Inquiry::with_clock_error(model, initial, history, budget, 0)
-    }
-
-    /// Like [`of`](Self::of), for a history that was paired with a [clock error], which durations
-    /// must allow for.
+    /// Finds the linearizable keys. Each key starts as `initial`. Durations allow for the [clock
+    /// error] with which the history was paired.
     ///
     /// [clock error]: testimony_core::Header::clock_error
-    pub fn with_clock_error(
+    pub fn of(
         model: Model,
         initial: Option<&'a Value>,
         history: &'a RecordedHistory,
@@ -236,7 +224,7 @@ impl<'a> Inquiry<'a> {
         )
     }
 
-    /// Like [`with_clock_error`](Self::with_clock_error), for a history in columns. That saves a
+    /// Like [`of`](Self::of), for a history in columns. That saves a
     /// copy of every operation.
     pub fn of_columns(
         initial: Option<&'a Value>,

@@ -98,7 +98,6 @@ pub(crate) const REENTRANT: &str = "A mutex does not let its holder acquire it a
 impl Explanation {
     /// The sentences that only spell the headline out. Those that say that the verdict may be wrong
     /// are not among them.
-    #[doc(hidden)]
     pub fn elaboration(&self) -> Vec<String> {
         let mut sentences = self.sentences.clone();
         sentences.retain(|sentence| sentence != REENTRANT);

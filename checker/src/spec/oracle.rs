@@ -9,12 +9,12 @@ use super::model::Model;
 use crate::sorting::sorted_once;
 
 /// The most operations (failed ones excluded) that the oracle takes on.
-pub const MOST_OPERATIONS: usize = 24;
+pub(crate) const MOST_OPERATIONS: usize = 24;
 
 /// The configurations tried so far: a bit set of the operations done, and the state after them.
 type Tried<S> = HashSet<(u32, S)>;
 
-/// Whether some order explains the history; `None` if it has more than [`MOST_OPERATIONS`]
+/// Whether some order explains the history; `None` if it has more than `MOST_OPERATIONS`
 /// operations on one key. Exponential in time and memory: meant for a dozen operations.
 pub fn is_linearizable<M: Model>(
     model: &M,

@@ -50,7 +50,7 @@ pub enum WitnessError {
 
 /// Replays a witness: every completed operation exactly once, unknown ones at most once, failed
 /// ones never, in an order that real time allows and the model accepts. Linear time.
-pub fn verify_witness<M: Model>(
+pub(crate) fn verify_witness<M: Model>(
     model: &M,
     history: &History<M::Input, M::Output>,
     witness: &Witness,

@@ -72,7 +72,6 @@ fn parse_bank_total(header: &Header) -> Result<Option<i64>, String> {
 
 /// Which isolation levels a history keeps and breaks, with the evidence.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
 pub struct Assessment {
     /// The level that the verdict is about, if one was asked for.
     pub asked: Option<Level>,
@@ -93,7 +92,6 @@ pub struct Assessment {
 
 /// A few transactions that break a level.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Contradiction {
     /// The levels that these transactions are shown to break; never empty.
     pub levels: Vec<Level>,
@@ -113,7 +111,6 @@ pub struct Contradiction {
 
 /// That one transaction must come before another.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Dependency {
     /// The earlier transaction, by its index in the counterexample.
     pub from: u32,

@@ -239,7 +239,7 @@ fn explain_level(
     } in explained.iter_mut()
     {
         if part.len() <= SHARED_MAX
-            && oracle::holds_from(&contradiction.first_values, part, level) == Some(false)
+            && oracle::holds(&contradiction.first_values, part, level) == Some(false)
         {
             contradiction.levels.push(level);
             return Ok(());

@@ -87,7 +87,7 @@ fn confirm_by_brute_force(
     transactions: &[Transaction],
     level: Level,
 ) -> Result<ConfirmedBy, String> {
-    match oracle::holds_from(initial_values, transactions, level) {
+    match oracle::holds(initial_values, transactions, level) {
         Some(true) => Err(format!("brute force finds that {level} holds")),
         Some(false) => Ok(ConfirmedBy::Oracle),
         None => Ok(ConfirmedBy::Finder),

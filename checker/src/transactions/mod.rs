@@ -35,7 +35,6 @@ use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Judgement};
 use ladder::Ladder;
 
-pub use crate::spec::verdict::Standing;
 pub use assessment::{Assessment, Contradiction, Dependency, Question};
 pub use follow::Follower;
 
@@ -54,7 +53,8 @@ pub fn check_recording(recording: &Recording, budget: &Budget) -> Result<Judgeme
 
 /// Judges the levels that are asked for, and no others.
 pub fn check(history: &Transactions, question: &Question, budget: &Budget) -> Judgement {
-    let (judgement, _) = Survey::of_asked(history, question, budget).conclude(budget);
+    let survey = Survey::of_asked(history, question, budget);
+    let (judgement, _) = survey.conclude(budget, &|explain| explain(budget));
     judgement
 }
 
@@ -99,13 +99,10 @@ impl<'a> Survey<'a> {
 
     /// The verdict on what was asked for, and a contradiction for the weakest broken levels. If no
     /// level was asked for, only strict serializability passes and only read uncommitted fails.
-    pub fn conclude(self, budget: &Budget) -> (Judgement, Assessment) {
-        self.conclude_within(budget, &|explain| explain(budget))
-    }
-
-    /// Like [`Survey::conclude`], but `after_verdict` gives the budget for explaining each level
-    /// that was not asked for. If that budget has stopped, the level gets no contradiction.
-    pub fn conclude_within(
+    ///
+    /// `after_verdict` gives the budget for explaining each level that was not asked for. If that
+    /// budget has stopped, the level gets no contradiction.
+    pub fn conclude(
         self,
         budget: &Budget,
         after_verdict: conclusion::AfterVerdict<'_>,

@@ -43,13 +43,8 @@ const TRIES_IF_MANY: u32 = TRIES / 20;
 const DELETES_MAX: usize = 6;
 
 /// Whether the transactions, in the order of their calls, keep a level; `None` if they have too
-/// many orders.
-pub fn holds(transactions: &[Transaction], level: Level) -> Option<bool> {
-    holds_from(&FirstValues::new(), transactions, level)
-}
-
-/// Like [`holds`], for keys that start with the values `first`.
-pub fn holds_from(first: &FirstValues, transactions: &[Transaction], level: Level) -> Option<bool> {
+/// many orders. The keys start with the values `first`.
+pub fn holds(first: &FirstValues, transactions: &[Transaction], level: Level) -> Option<bool> {
     search(first, transactions, level, &[])
 }
 

@@ -7,13 +7,20 @@ use std::sync::OnceLock;
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_checker::examination::{
-    Answer, Bucket, Delta, Doubt, Examination, Unit, examine, examine_with_clock_error,
-};
+use testimony_checker::examination::{Answer, Bucket, Delta, Doubt, Examination, Unit, examine};
 use testimony_checker::oracle;
 use testimony_history::{
     Event, Function, History, Kind, Model, Process, RecordedHistory, Recording, Value,
 };
+
+/// Examines a history without a clock error and without a time limit.
+pub(crate) fn examined(
+    model: Model,
+    initial: Option<&Value>,
+    history: &RecordedHistory,
+) -> Result<Examination, String> {
+    examine(model, initial, history, 0, &|search| search(None))
+}
 
 fn count() -> u64 {
     prerequisites::histories(2_000)
@@ -42,7 +49,7 @@ fn small(rng: &mut impl Rng) -> Schedule {
 /// examining takes most of their time.
 fn asked(seed: u64, schedule: &Schedule, history: &RecordedHistory) -> Examination {
     static SAID: [OnceLock<Examination>; 6_000] = [const { OnceLock::new() }; 6_000];
-    let ask = || examine(schedule.model, Some(&schedule.initial), history).expect("it is covered");
+    let ask = || examined(schedule.model, Some(&schedule.initial), history).expect("it is covered");
     let said = usize::try_from(seed).ok().and_then(|seed| SAID.get(seed));
     said.map_or_else(ask, |cached| cached.get_or_init(ask).clone())
 }
@@ -111,7 +118,7 @@ fn an_answer_that_a_clients_order_shows_stale_is_a_violation() {
             return;
         }
         let initial = Some(&schedule.initial);
-        let blurred = examine_with_clock_error(schedule.model, initial, history, 1);
+        let blurred = examine(schedule.model, initial, history, 1, &|search| search(None));
         if blurred.expect("it is covered").staleness.reads.len() > said.staleness.reads.len() {
             let truth = oracle::judge_recorded(schedule.model, initial, history);
             assert_eq!(truth, Ok(Some(false)), "{context}");
@@ -294,7 +301,7 @@ fn stale_by(lag: u64, times: bool) -> RecordedHistory {
 
 #[test]
 fn a_planted_stale_read_is_exactly_as_far_behind_as_it_was_planted() {
-    let said = examine(Model::Register, None, &stale_by(412, true)).unwrap();
+    let said = examined(Model::Register, None, &stale_by(412, true)).unwrap();
     assert_eq!(said.unit, Unit::Nanoseconds);
     let [read] = &said.staleness.reads[..] else {
         panic!("{said:#?}")
@@ -321,14 +328,14 @@ fn a_planted_stale_read_is_exactly_as_far_behind_as_it_was_planted() {
 
 #[test]
 fn without_times_lags_are_counted_in_events() {
-    let said = examine(Model::Register, None, &stale_by(412, false)).unwrap();
+    let said = examined(Model::Register, None, &stale_by(412, false)).unwrap();
     assert_eq!(said.unit, Unit::Events);
     assert_eq!(said.staleness.reads[0].lag, 1);
 }
 
 #[test]
 fn a_process_that_reads_the_old_value_again_breaks_monotonic_reads() {
-    let said = examine(
+    let said = examined(
         Model::Register,
         None,
         &recorded(&[
@@ -352,7 +359,7 @@ fn a_process_that_reads_the_old_value_again_breaks_monotonic_reads() {
 
 #[test]
 fn reads_that_go_back_and_forth_are_not_called_stale() {
-    let said = examine(
+    let said = examined(
         Model::Register,
         None,
         &recorded(&[
@@ -391,9 +398,9 @@ fn an_unknown_write_replaces_nothing_until_it_is_read() {
         (3, Invoke, Read, None, Some(8)),
         (3, Done, Read, Some(1), Some(9)),
     ];
-    let legal = examine(Model::Register, None, &recorded(&rows[..6])).unwrap();
+    let legal = examined(Model::Register, None, &recorded(&rows[..6])).unwrap();
     assert!(legal.staleness.reads.is_empty());
-    let stale = examine(Model::Register, None, &recorded(&rows)).unwrap();
+    let stale = examined(Model::Register, None, &recorded(&rows)).unwrap();
     assert_eq!(stale.staleness.reads.len(), 1);
     assert_eq!(stale.staleness.reads[0].lag, 1_000_000);
     assert_eq!(stale.answers.asked, 3);
@@ -411,7 +418,7 @@ fn a_session_goes_on_after_an_unknown_outcome() {
         (1, Invoke, Read, None, Some(6)),
         (1, Done, Read, Some(0), Some(7)),
     ];
-    let said = examine(Model::Register, Some(&Value::Int(0)), &recorded(&rows)).unwrap();
+    let said = examined(Model::Register, Some(&Value::Int(0)), &recorded(&rows)).unwrap();
     let Answer::Broken { keys: 1, example } = &said.guarantees.read_your_writes else {
         panic!("{said:#?}")
     };
@@ -422,7 +429,7 @@ fn a_session_goes_on_after_an_unknown_outcome() {
 
 #[test]
 fn values_written_twice_are_counted_and_left_out() {
-    let said = examine(
+    let said = examined(
         Model::Register,
         None,
         &recorded(&[
@@ -444,7 +451,7 @@ fn values_written_twice_are_counted_and_left_out() {
 
 #[test]
 fn an_unwritten_value_is_wrong_but_not_stale() {
-    let said = examine(
+    let said = examined(
         Model::Register,
         None,
         &recorded(&[
@@ -466,7 +473,7 @@ fn an_unwritten_value_is_wrong_but_not_stale() {
 fn other_objects_are_refused() {
     let empty = History::from_operations(Vec::new());
     for model in [Model::Queue, Model::Mutex] {
-        assert!(examine(model, None, &empty).is_err());
+        assert!(examined(model, None, &empty).is_err());
     }
-    assert!(examine(Model::Kv, None, &empty).is_ok());
+    assert!(examined(Model::Kv, None, &empty).is_ok());
 }

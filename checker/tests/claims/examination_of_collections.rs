@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_checker::examination::{Answer, Counted, Delta, Doubt, Examination, examine};
+use testimony_checker::examination::{Answer, Counted, Delta, Doubt, Examination};
 use testimony_checker::oracle;
 use testimony_history::{
     Call, Event, Function, History, Kind, Model, Outcome, Process, RecordedHistory, Recording,
@@ -54,7 +54,7 @@ fn for_each(share: u64, mut test: impl FnMut(&Schedule, &RecordedHistory, &Exami
             history = tampered(&history, &mut rng);
         }
         let initial = Some(&schedule.initial);
-        let ask = || examine(schedule.model, initial, &history).expect("it is covered");
+        let ask = || examined(schedule.model, initial, &history).expect("it is covered");
         let said = usize::try_from(seed).ok().and_then(|seed| SAID.get(seed));
         let said = said.map_or_else(ask, |cached| cached.get_or_init(ask).clone());
         let lines: Vec<String> = history.operations().iter().map(told).collect();
@@ -241,6 +241,7 @@ fn list(elements: &[i64]) -> Value {
 use Function::{Add, Append, Read, Remove};
 use Kind::{Invoke, Ok as Done};
 
+use crate::examination::examined;
 use crate::simulated::{Fault, Schedule, simulate};
 use crate::timeless::without_times;
 use crate::updates;
@@ -248,7 +249,7 @@ use crate::updates::{StaleAnswer, stale, with_earlier_reads};
 
 #[test]
 fn a_read_that_misses_entries_says_how_many_and_for_how_long() {
-    let said = examine(
+    let said = examined(
         Model::Log,
         None,
         &recorded(
@@ -293,7 +294,7 @@ fn what_is_removed_is_stale_if_it_is_seen_and_missing_if_it_came_back() {
         (2, Invoke, Read, Value::Null),
         (2, Done, Read, list(&[])),
     ];
-    let said = examine(Model::Set, None, &recorded(Model::Set, &rows)).unwrap();
+    let said = examined(Model::Set, None, &recorded(Model::Set, &rows)).unwrap();
     let reads = said.staleness.reads.iter();
     let reads = reads.map(|read| (read.operation, read.replaced_by, read.lag, read.versions));
     let reads: Vec<_> = reads.collect();
@@ -319,7 +320,7 @@ fn what_is_removed_is_stale_if_it_is_seen_and_missing_if_it_came_back() {
         operation
     };
     let refused = refused.operations().iter().map(told).collect();
-    let said = examine(Model::Set, None, &RecordedHistory::from_operations(refused)).unwrap();
+    let said = examined(Model::Set, None, &RecordedHistory::from_operations(refused)).unwrap();
     let stale: Vec<u64> = said
         .staleness
         .reads
@@ -330,13 +331,13 @@ fn what_is_removed_is_stale_if_it_is_seen_and_missing_if_it_came_back() {
     assert_eq!(said.missing.of, 0);
     // An operation that was invoked before the read ended may have come in between.
     let late = [&rows[..4], &[(3, Invoke, Add, 1.into())], &rows[4..6]].concat();
-    let said = examine(Model::Set, None, &recorded(Model::Set, &late)).unwrap();
+    let said = examined(Model::Set, None, &recorded(Model::Set, &late)).unwrap();
     assert_eq!(said.staleness.reads, []);
 }
 
 #[test]
 fn a_log_whose_reads_disagree_on_the_order_breaks_monotonic_writes() {
-    let said = examine(
+    let said = examined(
         Model::Log,
         None,
         &recorded(
@@ -361,7 +362,7 @@ fn a_log_whose_reads_disagree_on_the_order_breaks_monotonic_writes() {
 
 #[test]
 fn a_counter_below_what_its_process_added_breaks_read_your_writes() {
-    let said = examine(
+    let said = examined(
         Model::Counter,
         None,
         &recorded(

@@ -165,7 +165,7 @@ fn the_shortcut_finds_what_an_inquiry_finds() {
                 continue;
             };
             decided += 1;
-            let inquiry = Inquiry::of(model, None, &history, &budget);
+            let inquiry = Inquiry::of(model, None, &history, &budget, 0);
             let [short, long] = [short.judgement, inquiry.judge(promise)].map(|judgement| {
                 let found = judgement.verdict.counterexample();
                 (

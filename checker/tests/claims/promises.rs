@@ -6,11 +6,12 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use prerequisites::history_seeds;
-use testimony_checker::examination::{Answer, Doubt, examine};
+use testimony_checker::examination::{Answer, Doubt};
 use testimony_checker::promises::Inquiry;
 use testimony_checker::{Budget, Reason, Standing, Verdict};
 use testimony_history::{Call, Function, Model, Promise, RecordedHistory, Value};
 
+use crate::examination::examined;
 use crate::promised::definitions::keeps;
 use crate::promised::{clock_error, history, replicated};
 
@@ -27,7 +28,7 @@ fn agrees_with_the_definitions(model: Model) {
         let (initial, history) = history(model, seed);
         let budget = Budget::for_tests();
         let error = clock_error(seed);
-        let inquiry = Inquiry::with_clock_error(model, Some(&initial), &history, &budget, error);
+        let inquiry = Inquiry::of(model, Some(&initial), &history, &budget, error);
         for (promise, counts) in promises.iter().zip(&mut counts) {
             let promise = match *promise {
                 Promise::Stale(_) => Promise::Stale(Duration::from_nanos(1 + seed % 7)),
@@ -89,7 +90,7 @@ fn an_append_without_an_answer_has_no_view_under_a_session_guarantee() {
     let promise = Promise::MonotonicReads;
     let whole = history.operations();
     assert!(keeps(Model::Kv, &initial, &history, whole, promise, 0));
-    let inquiry = Inquiry::of(Model::Kv, Some(&initial), &history, &Budget::for_tests());
+    let inquiry = Inquiry::of(Model::Kv, Some(&initial), &history, &Budget::for_tests(), 0);
     assert!(inquiry.judge(promise).verdict.holds());
 }
 
@@ -123,7 +124,7 @@ fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
     for promise in [Promise::Sequential, Promise::Causal] {
         let judge = |operations, has_bug| {
             let history = replicated(promise, operations, 10, has_bug);
-            Inquiry::of(Model::Kv, None, &history, &Budget::for_tests()).judge(promise)
+            Inquiry::of(Model::Kv, None, &history, &Budget::for_tests(), 0).judge(promise)
         };
         let [short, long] = [1_000, 10_000].map(|operations| judge(operations, false));
         assert!(
@@ -147,7 +148,7 @@ fn the_work_on_unique_values_grows_with_the_length_of_a_history() {
 fn the_work_on_unique_values_does_not_grow_with_the_number_of_keys() {
     let [few, many] = [10, 300].map(|keys| {
         let history = replicated(Promise::Causal, 3_000, keys, false);
-        Inquiry::of(Model::Kv, None, &history, &Budget::for_tests()).judge(Promise::Causal)
+        Inquiry::of(Model::Kv, None, &history, &Budget::for_tests(), 0).judge(Promise::Causal)
     });
     assert!(few.verdict.holds() && many.verdict.holds());
     assert!(
@@ -165,7 +166,7 @@ fn an_inquiry_that_was_stopped_before_its_first_key_keeps_no_promise() {
         stop: Some(Arc::new(AtomicBool::new(true))),
         ..Budget::for_tests()
     };
-    let inquiry = Inquiry::of(Model::Kv, None, &history, &budget);
+    let inquiry = Inquiry::of(Model::Kv, None, &history, &budget, 0);
     for promise in [Promise::Causal, Promise::ReadYourWrites] {
         let verdict = inquiry.judge(promise).verdict;
         assert!(matches!(verdict, Verdict::Undecided(why) if why.reason == Reason::Stopped));
@@ -187,8 +188,8 @@ fn an_examination_says_of_each_promise_what_its_decider_does() {
     for model in models {
         for seed in seeds.clone() {
             let (initial, history) = history(model, seed);
-            let examination = examine(model, Some(&initial), &history).expect("it is covered");
-            let inquiry = Inquiry::of(model, Some(&initial), &history, &Budget::for_tests());
+            let examination = examined(model, Some(&initial), &history).expect("it is covered");
+            let inquiry = Inquiry::of(model, Some(&initial), &history, &Budget::for_tests(), 0);
             for (promise, answer) in examination.guarantees.by_promise() {
                 let decided = inquiry.judge(promise).verdict.standing();
                 let agrees = match answer {
@@ -237,7 +238,7 @@ fn an_examination_of_a_long_history_judges_the_stretch_around_its_stalest_answer
         call(Function::Write, Some(Value::Int(value)), None);
     }
     call(Function::Read, None, Some(Value::Int(7)));
-    let said = examine(Model::Register, None, &history.finish()).expect("it is covered");
+    let said = examined(Model::Register, None, &history.finish()).expect("it is covered");
     let own = &said.guarantees.read_your_writes;
     assert!(
         matches!(own, Answer::Broken { example, .. } if example.direct),

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use testimony_checker::promises::{Inquiry, Standing};
+use testimony_checker::promises::Inquiry;
 use testimony_checker::{
-    Algorithm, Budget, ConfirmedBy, Verdict, check, decide_compact, decide_recorded,
+    Algorithm, Budget, ConfirmedBy, Standing, Verdict, check, decide_compact, decide_recorded,
 };
 use testimony_history::{Answer, Call, CompactHistory, Model, Promise, Value};
 
@@ -103,7 +103,7 @@ fn lagging_reads_of_repeated_values_are_judged_in_linear_steps() {
                 ..USUAL
             };
             let history = load.history_on(TimedStore::LaggingRegister);
-            let inquiry = Inquiry::of(Model::CasRegister, None, &history, &Budget::for_tests());
+            let inquiry = Inquiry::of(Model::CasRegister, None, &history, &Budget::for_tests(), 0);
 
             let judgement = inquiry.judge(Promise::Sequential);
             assert_eq!(judgement.verdict.standing(), standing, "{load:?}");

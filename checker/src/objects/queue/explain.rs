@@ -312,7 +312,7 @@ mod tests {
     use testimony_core::Model::Queue;
     use testimony_core::Value;
 
-    use crate::check::check_recorded;
+    use crate::entry::check_recorded;
     use crate::objects::tests::lines::{explained, headline, history};
     use crate::spec::budget::Budget;
     use crate::spec::verdict::Verdict;

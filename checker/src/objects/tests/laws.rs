@@ -9,7 +9,8 @@ use crate::objects::mutex::model::{Mutex, MutexInput, MutexOutput, MutexState};
 use crate::objects::queue::model::{Queue, QueueInput, QueueOutput};
 use crate::objects::register::model::{Cell, CellInput, CellOutput};
 use crate::objects::set::model::{Set, SetInput, SetOutput};
-use crate::spec::model::{Breach, Model, breach};
+use crate::spec::laws::{Breach, breach};
+use crate::spec::model::Model;
 
 /// All states that a few of the inputs, in any order, lead to.
 fn reachable<M: Model>(model: &M, inputs: &[M::Input], depth: usize) -> Vec<M::State> {

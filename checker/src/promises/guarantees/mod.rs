@@ -53,7 +53,7 @@ pub(crate) fn guarantees(
     } else {
         &stretch::around(model, initial, history, suspects, &budget)
     };
-    let inquiry = Inquiry::of(model, initial, checked_history, &budget);
+    let inquiry = Inquiry::of(model, initial, checked_history, &budget, 0);
     let mut check = BriefCheck::new(&inquiry, history, budget.steps);
 
     // Sequential consistency goes first, since it implies the guarantees that ignore real time.

@@ -8,7 +8,6 @@ use crate::promises::timed::{call_time, return_time};
 
 /// The context of a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Setting<'a> {
     /// The value that each object started with.
     pub initial: Option<&'a Value>,
@@ -20,7 +19,6 @@ pub struct Setting<'a> {
     pub has_final_reads: bool,
     /// The index of the nemesis's last event. An earlier read may come from a node that is cut off
     /// or still starting, and so shows no loss.
-    #[doc(hidden)]
     pub last_fault_event: Option<u64>,
 }
 

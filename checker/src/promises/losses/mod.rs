@@ -28,7 +28,6 @@ pub use restart::lost_in_restart;
 
 /// The kind of update that [`Losses`] counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Updates {
     /// Writes, swaps, appends and removes of registers and maps.
     Writes,
@@ -46,7 +45,6 @@ pub enum Updates {
 
 /// How many acknowledged updates of a history were lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Losses {
     /// The kind of update counted.
     pub updates: Updates,

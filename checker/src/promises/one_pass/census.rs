@@ -20,7 +20,6 @@ pub(super) const EXCUSED: &str = "excused by unknown outcomes";
 /// Statistics reported with a verdict, such as how many elements were acknowledged or lost. It
 /// displays the total and the counts that are not zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Census {
     /// The name of the counted items, such as `elements`.
     pub subject: &'static str,
@@ -38,7 +37,6 @@ pub struct Census {
 
 /// The number of items in one category, such as lost elements, with examples.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CensusCount {
     /// The words that follow the number, such as `never read`.
     pub name: &'static str,
@@ -52,7 +50,6 @@ pub struct CensusCount {
 /// invocation of the last read that lacked it. Jepsen calls that its stable latency. All are
 /// nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Spread {
     /// The percentiles 0, 50, 95, 99 and 100, each with its latency.
     pub percentiles: [(usize, u64); 5],

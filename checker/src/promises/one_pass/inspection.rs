@@ -11,7 +11,6 @@ use crate::spec::verdict::{Counterexample, Reason};
 
 /// The context of a history, beyond its operations.
 #[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
 pub struct Circumstances<'a> {
     /// The initial value of each object.
     pub initial: Option<&'a Value>,

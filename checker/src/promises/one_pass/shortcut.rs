@@ -17,7 +17,6 @@ const BRIEF_STEPS: u64 = 300;
 
 /// The results that an [`Inquiry`] would have given.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct Shortcut {
     /// The verdict on the promise, as from [`Inquiry::judge`].
     pub judgement: Judgement,
@@ -141,7 +140,7 @@ fn verdict_for_failure(failure: Failure, inspection: &Inspection<'_>) -> Verdict
     };
     let few = excerpt::by_client(history, &suspects);
     let budget = budget.expect("a shortcut has one");
-    let inquiry = Inquiry::of(history.model(), initial, &few, budget);
+    let inquiry = Inquiry::of(history.model(), initial, &few, budget, 0);
     let mut verdict = inquiry.judge(inspection.promise).verdict;
     if let Verdict::Illegal(found) = &mut verdict {
         let key = history.rows()[suspects[0] as usize].key;

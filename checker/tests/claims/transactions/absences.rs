@@ -6,8 +6,8 @@ use prerequisites::history_seeds;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use testimony_checker::transactions::{Follower, Standing, check, oracle};
-use testimony_checker::{Budget, ConfirmedBy, Reason, StreamVerdict, Verdict};
+use testimony_checker::transactions::{Follower, check, oracle};
+use testimony_checker::{Budget, ConfirmedBy, Reason, Standing, StreamVerdict, Verdict};
 use testimony_history::{
     FirstValues, Format, Header, Kind, Level, Micro, Model, Precedence, ReadOptions, Recording,
     Transactions, Value, Verb, read, scan_transactions,
@@ -133,7 +133,7 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
         let assessment = survey(&history);
         assert_eq!(assessment.levels.len(), Level::all().len(), "{}", shown());
         for &(level, standing) in &assessment.levels {
-            let holds = oracle::holds_from(&first, &transactions, level).unwrap();
+            let holds = oracle::holds(&first, &transactions, level).unwrap();
             let expected = [Standing::Broken, Standing::Holds][usize::from(holds)];
             assert_eq!(standing, expected, "{level}, {}", shown());
         }
@@ -168,7 +168,7 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
                 continue;
             }
             for &level in &assessment.strongest {
-                let holds = oracle::holds_from(&found.first_values, &erased, level);
+                let holds = oracle::holds(&found.first_values, &erased, level);
                 assert_eq!(holds, Some(true), "erasing broke {level}, {}", shown());
             }
         }
@@ -330,7 +330,11 @@ fn a_follower_blames_no_read_whose_cause_has_left_its_window() {
         };
         let (recorded, _) = recording.history(Model::Txn).unwrap();
         let transactions = plain(&recorded);
-        assert_eq!(oracle::holds(&transactions, level), Some(holds), "{text}");
+        assert_eq!(
+            oracle::holds(&FirstValues::new(), &transactions, level),
+            Some(holds),
+            "{text}"
+        );
     }
 }
 

@@ -11,13 +11,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use prerequisites::history_seeds;
-use testimony_checker::transactions::{
-    Assessment, Follower, Question, Standing, Survey, check, oracle,
+use testimony_checker::transactions::{Assessment, Follower, Question, Survey, check, oracle};
+use testimony_checker::{
+    Budget, ConfirmedBy, Reason, Standing, StreamVerdict, Verdict, check_recorded,
 };
-use testimony_checker::{Budget, ConfirmedBy, Reason, StreamVerdict, Verdict, check_recorded};
 use testimony_history::{
-    Format, Header, Level, Model, Outcome, ReadOptions, RecordedHistory, Recording, Transaction,
-    Transactions, micros_of, read, write,
+    FirstValues, Format, Header, Level, Model, Outcome, ReadOptions, RecordedHistory, Recording,
+    Transaction, Transactions, micros_of, read, write,
 };
 
 use database::Workload;
@@ -58,7 +58,8 @@ fn asking(levels: &[Level]) -> Question {
 
 fn survey(history: &Transactions) -> Assessment {
     let budget = Budget::for_tests();
-    let (_, assessment) = Survey::of(history, &asking(&[]), &budget).conclude(&budget);
+    let (_, assessment) =
+        Survey::of(history, &asking(&[]), &budget).conclude(&budget, &|explain| explain(&budget));
     assessment
 }
 
@@ -74,8 +75,8 @@ fn the_budget_for_other_levels_changes_no_verdict() {
     for seed in 0..100 {
         let history = Transactions::of_recording(&tiny::recording(seed)).unwrap();
         let survey = || Survey::of(&history, &question, &budget);
-        let (whole, explained) = survey().conclude(&budget);
-        let (hurried, brief) = survey().conclude_within(&budget, &|explain| explain(&spent));
+        let (whole, explained) = survey().conclude(&budget, &|explain| explain(&budget));
+        let (hurried, brief) = survey().conclude(&budget, &|explain| explain(&spent));
         assert_eq!(
             hurried.verdict.standing(),
             whole.verdict.standing(),
@@ -101,7 +102,7 @@ fn every_level_agrees_with_brute_force() {
         let assessment = survey(&history);
         assert_eq!(assessment.levels.len(), Level::all().len(), "{}", shown());
         for &(level, standing) in &assessment.levels {
-            let holds = oracle::holds(&transactions, level).unwrap();
+            let holds = oracle::holds(&FirstValues::new(), &transactions, level).unwrap();
             let expected = if holds {
                 Standing::Holds
             } else {
@@ -112,12 +113,11 @@ fn every_level_agrees_with_brute_force() {
         for found in &assessment.contradictions {
             assert_eq!(found.evidence.confirmed_by, ConfirmedBy::Oracle);
             let erased = plain(&found.evidence.operations);
-            assert!(
-                found
-                    .levels
-                    .iter()
-                    .all(|level| oracle::holds(&erased, *level) == Some(false))
-            );
+            assert!(found.levels.iter().all(|level| oracle::holds(
+                &FirstValues::new(),
+                &erased,
+                *level
+            ) == Some(false)));
             names.insert(found.name);
         }
         // Asked for alone, a level is reached by another way.
@@ -190,7 +190,7 @@ fn a_follower_never_contradicts_the_full_check() {
                 verdict => verdict == StreamVerdict::Linearizable,
             };
             assert_eq!(
-                oracle::holds(&transactions, level),
+                oracle::holds(&FirstValues::new(), &transactions, level),
                 Some(holds),
                 "{level} {lag}\n{text}"
             );
@@ -307,7 +307,12 @@ fn the_entry_point_for_objects_judges_strict_serializability() {
     for seed in 0..50 {
         let (history, _) = tiny::recording(seed).history(Model::Txn).unwrap();
         let verdict = check_recorded(Model::Txn, None, &history, &Budget::for_tests()).verdict;
-        let holds = oracle::holds(&plain(&history), Level::StrictSerializable).unwrap();
+        let holds = oracle::holds(
+            &FirstValues::new(),
+            &plain(&history),
+            Level::StrictSerializable,
+        )
+        .unwrap();
         assert_eq!(matches!(verdict, Verdict::Linearizable(_)), holds);
         assert_eq!(matches!(verdict, Verdict::Illegal(_)), !holds);
     }

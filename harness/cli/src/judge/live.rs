@@ -2,7 +2,7 @@
 
 use anyhow::anyhow;
 use serde_json::Value as Json;
-use testimony_checker::stream::Tickets;
+use testimony_checker::Tickets;
 use testimony_checker::transactions::{Follower, Question};
 use testimony_checker::{Stream, StreamLimits, StreamVerdict, Violation};
 use testimony_history::compact::{self, Action};

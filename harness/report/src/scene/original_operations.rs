@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use testimony_checker::explain::NAMED;
+use testimony_checker::NAMED;
 use testimony_checker::{Counterexample, ELIDED, GIVEN, JOINED, LATEST, OVERWRITES, SUMMED_UP};
 use testimony_core::{
     Answer, Event, Function, Kind, Model, Order, Outcome, Position, Process, Recording, Value,

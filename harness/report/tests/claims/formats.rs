@@ -116,7 +116,7 @@ fn what_was_not_examined_is_said_everywhere() {
 fn a_violation_without_stale_reads_claims_nothing() {
     let (recording, illegal) = contradiction();
     let nothing = History::from_operations(Vec::new());
-    let mut said = examine(Model::Kv, None, &nothing).unwrap();
+    let mut said = examine(Model::Kv, None, &nothing, 0, &|search| search(None)).unwrap();
     said.guarantees.monotonic_reads = Answer::Unknown {
         why: Doubt::AnswersNotAsked(3),
         tested: 7,

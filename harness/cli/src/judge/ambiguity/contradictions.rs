@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use testimony_checker::examination::{self, Examination, examine_within};
+use testimony_checker::examination::{self, Examination, examine};
 use testimony_history::compact::{Action, Fate, ValueId};
 use testimony_history::{Contents, Value};
 
@@ -40,7 +40,7 @@ fn examine_staleness(file: &HistoryFile) -> Result<Examination, String> {
     let clock_error = 0;
     // Only the counts are needed, so a stop flag that is already set skips the search for weaker
     // guarantees.
-    examine_within(
+    examine(
         file.model(),
         file.initial.as_ref(),
         &history,

@@ -53,7 +53,7 @@ fn survey(database: &Database, limits: &Limits) -> DetailedJudgement {
     let seconds = watch.seconds();
     limits.search_after_verdict(|budget| survey.add_other_levels(budget));
     let (judgement, levels) =
-        survey.conclude_within(&budget, &|explain| limits.search_after_verdict(explain));
+        survey.conclude(&budget, &|explain| limits.search_after_verdict(explain));
     let mut detailed = DetailedJudgement::new(judgement, seconds);
     detailed.detail.levels = Some(levels);
     detailed

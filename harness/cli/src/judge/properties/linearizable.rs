@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
 
-use testimony_checker::examination::{self, Examination, examine_within};
+use testimony_checker::examination::{self, Examination, examine};
 use testimony_checker::promises::{Inquiry, check_recording};
 use testimony_checker::{
     Budget, Counterexample, Judgement, Verdict, decide_compact, decide_recorded,
@@ -163,7 +163,7 @@ fn examined(file: &HistoryFile, limits: &Limits) -> Result<Examination, String> 
     // The search for weaker promises may take ten times as long as the verdict. Timestamps need it
     // in any case, since it tells whether an error of the clocks can be the cause.
     let is_skipped = limits.skips_weaker_promises && !file.is_ordered_by_timestamps;
-    examine_within(
+    examine(
         file.model(),
         file.initial.as_ref(),
         &history,
@@ -191,7 +191,7 @@ fn judge_across_keys(detailed: &mut DetailedJudgement, file: &mut HistoryFile, l
     let (budget, _deadline) = limits.start();
     let history = (file.history.len() <= ACROSS_KEYS_MAX).then(|| file.history.expand());
     let across = history.and_then(|history| {
-        Inquiry::of(file.model(), file.initial.as_ref(), &history, &budget).across_keys()
+        Inquiry::of(file.model(), file.initial.as_ref(), &history, &budget, 0).across_keys()
     });
     match across {
         Some(across) if across.verdict.counterexample().is_some() => {

@@ -1,8 +1,8 @@
 //! Isolation levels on a page: each contradiction with its drawing, and a table of all levels.
 
 use maud::{Html, html};
-use testimony_checker::transactions::{Assessment, Contradiction, Standing};
-use testimony_checker::{Judgement, Verdict};
+use testimony_checker::transactions::{Assessment, Contradiction};
+use testimony_checker::{Judgement, Standing, Verdict};
 use testimony_core::{Level, Precedence, Recording};
 
 use crate::evidence::contradiction_lines;

@@ -126,7 +126,7 @@ pub(crate) fn examination(key: &str, value: &Value, lags: &[u64]) -> Examination
         });
     }
     let history = History::from_operations(operations);
-    examine(Model::Kv, None, &history).expect("a map is covered")
+    examine(Model::Kv, None, &history, 0, &|search| search(None)).expect("a map is covered")
 }
 
 /// The recording that the operations are from.
