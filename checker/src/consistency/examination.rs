@@ -200,22 +200,11 @@ impl Answer {
     }
 }
 
-/// Why a history does not settle whether a promise was kept. An examination gives only
-/// [`NothingToTest`](Doubt::NothingToTest) and [`TooLong`](Doubt::TooLong); earlier releases gave
-/// the others too.
+/// Why a history does not settle whether a promise was kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Doubt {
     /// No process made the calls that could break the promise, or no answer could show a breach.
     NothingToTest,
-    /// No breach was seen, but this many answers could not be tested.
-    AnswersNotAsked(u64),
-    /// Read your writes, monotonic reads and the promise in question cannot all hold, but the
-    /// history does not show which of them is broken.
-    ReadsContradict,
-    /// Swaps contradict each other, so that no version is older than another.
-    NoOrder,
-    /// A counter's sum does not show which adds are in it.
-    SumsOnly,
     /// The history is too long or too hard for a brief attempt.
     TooLong,
 }

@@ -80,20 +80,6 @@ pub(crate) fn is_untested(answer: &Answer) -> bool {
 fn doubt(why: Doubt) -> String {
     match why {
         Doubt::NothingToTest => "not tested in this history".to_owned(),
-        Doubt::AnswersNotAsked(1) => {
-            "not seen violated, but 1 answer says too little to tell".to_owned()
-        }
-        Doubt::AnswersNotAsked(answers) => format!(
-            "not seen violated, but {} answers say too little to tell",
-            phrase::count(answers)
-        ),
-        Doubt::ReadsContradict => {
-            "reads went back, so the history cannot show whether writes did".to_owned()
-        }
-        Doubt::NoOrder => {
-            "swaps contradict each other, so the order of values is unknown".to_owned()
-        }
-        Doubt::SumsOnly => "a sum does not say which adds are in it".to_owned(),
         Doubt::TooLong => "not settled at a glance; `--promise` searches longer".to_owned(),
     }
 }

@@ -118,11 +118,7 @@ fn a_violation_without_stale_reads_claims_nothing() {
     let nothing = History::from_operations(Vec::new());
     let mut said = examine(Model::Kv, None, &nothing, 0, &|search| search(None)).unwrap();
     said.guarantees.monotonic_reads = Answer::Unknown {
-        why: Doubt::AnswersNotAsked(3),
-        tested: 7,
-    };
-    said.guarantees.monotonic_writes = Answer::Unknown {
-        why: Doubt::ReadsContradict,
+        why: Doubt::TooLong,
         tested: 7,
     };
     said.unit = Unit::Events;
