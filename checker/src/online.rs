@@ -103,7 +103,7 @@ impl StreamVerdict {
     pub fn standing(&self) -> Standing {
         match self {
             StreamVerdict::Linearizable => Standing::Holds,
-            StreamVerdict::Illegal(_) => Standing::Broken,
+            StreamVerdict::Illegal(_) => Standing::Violated,
             StreamVerdict::Undecided(_) => Standing::Undecided,
         }
     }

@@ -77,7 +77,7 @@ fn judge(recording: &Recording) {
         let expected = if holds {
             Standing::Holds
         } else {
-            Standing::Broken
+            Standing::Violated
         };
         assert_eq!(standing, expected, "{level}");
     }

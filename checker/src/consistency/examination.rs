@@ -194,7 +194,7 @@ impl Answer {
     pub fn standing(&self) -> Standing {
         match self {
             Answer::Holds { .. } => Standing::Holds,
-            Answer::Broken { .. } => Standing::Broken,
+            Answer::Broken { .. } => Standing::Violated,
             Answer::Unknown { .. } => Standing::Undecided,
         }
     }

@@ -508,7 +508,7 @@ impl<'a> Inquiry<'a> {
                     let mut bounds = bounds.map(Promise::Stale).map(standing).peekable();
                     others.extend(
                         std::iter::from_fn(|| {
-                            bounds.next_if(|&(_, found)| found == Standing::Broken)
+                            bounds.next_if(|&(_, found)| found == Standing::Violated)
                         })
                         .last(),
                     );
@@ -542,7 +542,7 @@ impl<'a> Inquiry<'a> {
     fn note(&self, promise: Promise, found: &Attempted<'_>) -> Standing {
         let standing = match found {
             Ok(()) => Standing::Holds,
-            Err((Failure::Broken(_), _)) => Standing::Broken,
+            Err((Failure::Broken(_), _)) => Standing::Violated,
             Err((Failure::Undecided(_), _)) => Standing::Undecided,
         };
         self.cached_verdicts.borrow_mut().push((promise, standing));

@@ -49,7 +49,7 @@ impl<I, O> Verdict<I, O> {
     pub fn standing(&self) -> Standing {
         match self {
             Verdict::Linearizable(_) => Standing::Holds,
-            Verdict::Illegal(_) => Standing::Broken,
+            Verdict::Illegal(_) => Standing::Violated,
             Verdict::Undecided(_) => Standing::Undecided,
         }
     }
@@ -69,20 +69,17 @@ pub enum Standing {
     /// The history has the property.
     Holds,
     /// The history violates the property.
-    Broken,
+    Violated,
     /// The check could not decide whether the property holds.
     Undecided,
 }
 
 impl Standing {
-    /// A clearer name for [`Standing::Broken`], since a "broken" run is one that tested too little.
-    pub const VIOLATED: Self = Standing::Broken;
-
     /// The word that reports use for this result.
     pub fn name(self) -> &'static str {
         match self {
             Standing::Holds => "holds",
-            Standing::Broken => "broken",
+            Standing::Violated => "broken",
             Standing::Undecided => "undecided",
         }
     }

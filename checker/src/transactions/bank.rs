@@ -74,7 +74,7 @@ fn forbids_wrong_balances(level: Level) -> bool {
 fn record_violation(assessment: &mut Assessment, violation: Contradiction) {
     for (level, standing) in &mut assessment.levels {
         if forbids_wrong_balances(*level) {
-            *standing = Standing::Broken;
+            *standing = Standing::Violated;
         }
     }
     assessment.broken_at = WEAKEST_REFUTED.to_vec();

@@ -76,7 +76,7 @@ fn summarize_levels(ladder: &Ladder<'_>) -> Assessment {
             .map(|level| (level, ladder.standing(level)))
             .collect(),
         strongest: ladder.boundary_levels(Standing::Holds),
-        broken_at: ladder.boundary_levels(Standing::Broken),
+        broken_at: ladder.boundary_levels(Standing::Violated),
         ..Assessment::default()
     }
 }
@@ -85,13 +85,13 @@ fn summarize_levels(ladder: &Ladder<'_>) -> Assessment {
 /// fail the history.
 fn level_that_fails_the_check(ladder: &Ladder<'_>, asked: Option<Level>) -> Option<Level> {
     let required = asked.unwrap_or(Level::ReadUncommitted);
-    (ladder.standing(required) == Standing::Broken).then_some(required)
+    (ladder.standing(required) == Standing::Violated).then_some(required)
 }
 
 /// Picks the level that the verdict is about: of those asked for, the first that is broken, or else
 /// undecided, or else holds.
 fn worst_asked_level(ladder: &Ladder<'_>) -> Option<Level> {
-    [Standing::Broken, Standing::Undecided, Standing::Holds]
+    [Standing::Violated, Standing::Undecided, Standing::Holds]
         .into_iter()
         .find_map(|standing| {
             let mut asked = ladder.question.levels.iter().copied();
@@ -168,7 +168,7 @@ fn undecided(reason: Reason) -> Verdict {
 /// Why a contradiction proves nothing about the levels that were asked for, if it does not.
 fn doubt_about_deletes(ladder: &Ladder<'_>, asked: Level, found: &Contradiction) -> Option<Reason> {
     let levels = ladder.question.levels.iter();
-    let mut broken = levels.filter(|level| ladder.standing(**level) == Standing::Broken);
+    let mut broken = levels.filter(|level| ladder.standing(**level) == Standing::Violated);
     (found.rests_on_deletes && broken.all(|level| oracle::minds_deletes(*level))).then(|| {
         Reason::Reading(format!(
             "{asked} is violated ({}) if each delete conflicts with all other writes of its key. In \

@@ -225,7 +225,7 @@ impl<'a> Ladder<'a> {
     pub(super) fn standing(&self, level: Level) -> Standing {
         match (self.witness(level), self.refutation(level)) {
             (Some(_), None) => Standing::Holds,
-            (None, Some(_)) => Standing::Broken,
+            (None, Some(_)) => Standing::Violated,
             _ => Standing::Undecided,
         }
     }

@@ -200,7 +200,7 @@ fn an_examination_says_of_each_promise_what_its_decider_does() {
                         open += 1;
                         true
                     }
-                    Answer::Unknown { .. } => decided != Standing::Broken,
+                    Answer::Unknown { .. } => decided != Standing::Violated,
                     settled => settled.standing() == decided,
                 };
                 assert!(

@@ -95,7 +95,7 @@ fn a_leap_of_a_counter_is_confirmed_among_dozens_of_unknown_adds() {
 #[test]
 fn lagging_reads_of_repeated_values_are_judged_in_linear_steps() {
     for values in [Some(5), Some(100)] {
-        for (stale, standing) in [(false, Standing::Holds), (true, Standing::Broken)] {
+        for (stale, standing) in [(false, Standing::Holds), (true, Standing::Violated)] {
             let load = TimedLoad {
                 values,
                 stale,
@@ -140,11 +140,11 @@ fn other_promises_end_with_their_own_stop_flag() {
         ..USUAL
     };
     let columns = CompactHistory::of(Model::CasRegister, &load.history());
-    for (is_stopped, standing) in [(false, Standing::Broken), (true, Standing::Undecided)] {
+    for (is_stopped, standing) in [(false, Standing::Violated), (true, Standing::Undecided)] {
         let mut inquiry = Inquiry::of_columns(None, &columns, &Budget::for_tests(), 0);
         assert_eq!(
             inquiry.judge(Promise::ReadYourWrites).verdict.standing(),
-            Standing::Broken
+            Standing::Violated
         );
         let stop = Some(Arc::new(is_stopped.into()));
         inquiry.stop_with(&Budget {

@@ -214,7 +214,7 @@ pub fn decide(evidence: &Evidence<'_>) -> Decision {
 
     // A run skips its remaining checks once it cannot pass, so report only unexplained skips.
     let are_skips_explained = has_violation
-        || evidence.history == Standing::VIOLATED
+        || evidence.history == Standing::Violated
         || gaps.iter().any(explains_skipped_checks);
     if !are_skips_explained {
         gaps.extend(skipped_checks);
@@ -277,7 +277,7 @@ fn apply_verdicts(
         proofs.insert(owed::contradicted_by(finding), ProofState::Failed);
     }
     match history {
-        Standing::VIOLATED => proofs.insert(Proof::History, ProofState::Failed),
+        Standing::Violated => proofs.insert(Proof::History, ProofState::Failed),
         Standing::Undecided => proofs.insert(Proof::History, ProofState::Thin),
         Standing::Holds => None,
     };

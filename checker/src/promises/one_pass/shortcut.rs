@@ -90,7 +90,7 @@ fn check_delivery(inspection: &mut Inspection<'_>) -> ShortcutFindings {
     if promise == Promise::AtLeastOnceAcked {
         let standing = match delivery::decide_keys(history, initial, Promise::AtLeastOnce, &keys) {
             Ok(()) => Standing::Holds,
-            Err(Failure::Broken(_)) => Standing::Broken,
+            Err(Failure::Broken(_)) => Standing::Violated,
             Err(Failure::Undecided(_)) => Standing::Undecided,
         };
         findings.weaker_promise = Some((Promise::AtLeastOnce, standing));
@@ -161,7 +161,7 @@ fn linearize_briefly(inspection: &Inspection<'_>) -> (Standing, Witness) {
 
     let decision = decide_compact(inspection.circumstances.initial, history, &budget);
     if decision.is_illegal() {
-        return (Standing::Broken, Witness::default());
+        return (Standing::Violated, Witness::default());
     }
     let Verdict::Linearizable(witness) = decision.conclude().verdict else {
         return (Standing::Undecided, Witness::default());

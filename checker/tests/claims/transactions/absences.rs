@@ -134,7 +134,7 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
         assert_eq!(assessment.levels.len(), Level::all().len(), "{}", shown());
         for &(level, standing) in &assessment.levels {
             let holds = oracle::holds(&first, &transactions, level).unwrap();
-            let expected = [Standing::Broken, Standing::Holds][usize::from(holds)];
+            let expected = [Standing::Violated, Standing::Holds][usize::from(holds)];
             assert_eq!(standing, expected, "{level}, {}", shown());
         }
         if history.has_predicates() {
@@ -150,8 +150,8 @@ fn every_level_agrees_with_brute_force_on_absent_keys() {
             standing,
         ) {
             (Verdict::Linearizable(_), Standing::Holds)
-            | (Verdict::Illegal(_), Standing::Broken) => {}
-            (Verdict::Undecided(why), Standing::Broken)
+            | (Verdict::Illegal(_), Standing::Violated) => {}
+            (Verdict::Undecided(why), Standing::Violated)
                 if matches!(why.reason, Reason::Reading(_)) =>
             {
                 assert!(shown().contains("delete") && !level.implies(Level::RepeatableRead));
@@ -309,7 +309,7 @@ fn an_excerpt_keeps_every_level_of_its_history() {
         broken += usize::from(
             levels
                 .iter()
-                .any(|&(_, standing)| standing == Standing::Broken),
+                .any(|&(_, standing)| standing == Standing::Violated),
         );
     }
     assert!(

@@ -106,7 +106,7 @@ fn every_level_agrees_with_brute_force() {
             let expected = if holds {
                 Standing::Holds
             } else {
-                Standing::Broken
+                Standing::Violated
             };
             assert_eq!(standing, expected, "{level}, {}", shown());
         }
@@ -128,7 +128,7 @@ fn every_level_agrees_with_brute_force() {
             standing,
         ) {
             (Verdict::Linearizable(_), Standing::Holds)
-            | (Verdict::Illegal(_), Standing::Broken) => {}
+            | (Verdict::Illegal(_), Standing::Violated) => {}
             other => panic!("{level}: {other:?}, {}", shown()),
         }
         edges.extend(assessment.broken_at);

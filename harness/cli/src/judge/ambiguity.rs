@@ -87,7 +87,7 @@ fn prepare_trial(
 ) -> Trial {
     // The closest interpretation is the one with the fewest contradictions. It is worth looking for
     // only if a violation has several.
-    let finds_closest = baseline.standing == Standing::Broken
+    let finds_closest = baseline.standing == Standing::Violated
         && alternatives
             .iter()
             .any(|other| other.name_in_report.is_some())
@@ -157,7 +157,7 @@ impl AsRead {
         }
         let mut initial_search = None;
         let is_settled = detailed.keys.is_certain || detailed.keys.is_across_keys;
-        if detailed.judgement.verdict.standing() == Standing::Broken && !is_settled {
+        if detailed.judgement.verdict.standing() == Standing::Violated && !is_settled {
             initial_search = beginning::search_initial_values(file, limits);
         }
         if file.beginning == Beginning::Any
@@ -317,7 +317,7 @@ fn baseline_of_violation<'a>(
     BaselineVerdict {
         file,
         limits,
-        standing: Standing::Broken,
+        standing: Standing::Violated,
         detailed: None,
         found: Some(found),
         initial_search: None,

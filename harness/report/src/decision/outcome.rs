@@ -25,7 +25,7 @@ impl RunOutcome {
     /// another defect, and `is_untested` that too little happened for a pass.
     pub fn of(history: Standing, has_finding: bool, is_untested: bool) -> Self {
         match history {
-            Standing::VIOLATED => RunOutcome::Violation,
+            Standing::Violated => RunOutcome::Violation,
             _ if has_finding => RunOutcome::Violation,
             Standing::Undecided => RunOutcome::Undecided,
             Standing::Holds if is_untested => RunOutcome::Broken,

@@ -87,7 +87,7 @@ impl Case {
             ("scenario", _) => self.scenario += &format!("{rest}\n"),
             ("nemesis", _) => self.nemesis = Some(rest.to_owned()),
             ("box", "differed") => self.box_differed = true,
-            ("history", "violated") => self.history = Some(Standing::VIOLATED),
+            ("history", "violated") => self.history = Some(Standing::Violated),
             ("history", "undecided") => self.history = Some(Standing::Undecided),
             ("summary", _) => set(&mut self.summary, rest),
             ("ending", _) => set(&mut self.ending, rest),

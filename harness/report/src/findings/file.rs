@@ -22,7 +22,7 @@ impl Report<'_> {
     pub(super) fn title_of_file(&self) -> String {
         let plain = match self.judgement.map(|judgement| judgement.verdict.standing()) {
             Some(Standing::Holds) => "is linearizable",
-            Some(Standing::VIOLATED) => "is not linearizable",
+            Some(Standing::Violated) => "is not linearizable",
             Some(Standing::Undecided) | None => "may or may not be linearizable",
         };
         let what = if self.is_broken() {

@@ -22,7 +22,7 @@ pub fn verdict_name(property: Property, standing: Standing) -> &'static str {
     match (standing, property) {
         (Standing::Holds, Property::Linearizable | Property::ModelProgram) => "linearizable",
         (Standing::Holds, Property::Promise(_) | Property::Isolation(_)) => "legal",
-        (Standing::VIOLATED, _) => "illegal",
+        (Standing::Violated, _) => "illegal",
         (Standing::Undecided, _) => "undecided",
     }
 }
@@ -31,7 +31,7 @@ pub fn verdict_name(property: Property, standing: Standing) -> &'static str {
 /// "broken" means that too little was tested.
 pub(crate) fn in_a_word(standing: Standing) -> &'static str {
     match standing {
-        Standing::VIOLATED => "violated",
+        Standing::Violated => "violated",
         other => other.name(),
     }
 }
@@ -42,7 +42,7 @@ impl Report<'_> {
         let judgement = self.judgement?;
         let verb = match judgement.verdict.standing() {
             Standing::Holds => "keeps",
-            Standing::VIOLATED => "violates",
+            Standing::Violated => "violates",
             Standing::Undecided => "may or may not keep",
         };
         let asked = match self.property {
@@ -111,7 +111,7 @@ impl Report<'_> {
             rows.extend(census_rows(statistics));
         }
         rows.extend(self.undelivered_row());
-        for verdict in [Standing::Holds, Standing::VIOLATED, Standing::Undecided] {
+        for verdict in [Standing::Holds, Standing::Violated, Standing::Undecided] {
             rows.extend(self.other_promises_row(verdict));
         }
         rows

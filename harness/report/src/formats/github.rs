@@ -215,7 +215,7 @@ fn write_consistency(out: &mut String, examination: &Examination) {
     {
         let sign = match standing {
             Standing::Holds => "✅",
-            Standing::VIOLATED => "❌",
+            Standing::Violated => "❌",
             Standing::Undecided => "❔",
         };
         let _ = writeln!(

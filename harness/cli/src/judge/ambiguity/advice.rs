@@ -14,7 +14,7 @@ use crate::shell::failure::Failure;
 pub(super) fn in_words(standing: Standing) -> &'static str {
     match standing {
         Standing::Holds => "the history passes",
-        Standing::Broken => "the history is a violation",
+        Standing::Violated => "the history is a violation",
         Standing::Undecided => "the history is undecided",
     }
 }

@@ -135,7 +135,7 @@ impl BaselineVerdict<'_> {
     /// Whether a doubt of this kind may change the verdict.
     pub(super) fn is_concerned(&self, concern: Concern) -> bool {
         match concern {
-            Concern::Violation => self.standing == Standing::Broken,
+            Concern::Violation => self.standing == Standing::Violated,
             Concern::Durations => self.file.promise().is_some_and(|promise| {
                 matches!(promise, Promise::Stale(_) | Promise::Lease(_))
                     || promise.quiet_time().is_some()
@@ -148,7 +148,7 @@ impl BaselineVerdict<'_> {
                         self.file.model(),
                         Model::Mutex | Model::Stream | Model::Watch
                     )
-                    || (self.standing == Standing::Broken
+                    || (self.standing == Standing::Violated
                         && self.file.recording.header.clock_error() > 0)
             }
             _ => self.standing == Standing::Holds,

@@ -172,7 +172,7 @@ pub(super) fn linearizability(
     let (budget, _deadline) = limits.start();
     let decision = decide_compact(initial, &file.history, &budget);
     if decision.is_illegal() {
-        Standing::Broken
+        Standing::Violated
     } else if decision.is_undecided() {
         Standing::Undecided
     } else {

@@ -34,7 +34,7 @@ pub(super) fn alternatives_for_operations(baseline: &BaselineVerdict<'_>) -> Vec
         baseline.file.property(),
         Property::Linearizable | Property::Promise(_)
     );
-    if baseline.standing != Standing::Broken {
+    if baseline.standing != Standing::Violated {
         return Vec::new();
     }
     if !has_objects {
@@ -314,7 +314,7 @@ impl RecheckResult {
             ..baseline.limits.clone()
         };
         let mut result = RecheckResult::judge_from_stated_initial_value(file, &limits)?;
-        if result.standing != Standing::Broken {
+        if result.standing != Standing::Violated {
             return Ok(result);
         }
 
@@ -325,7 +325,7 @@ impl RecheckResult {
             if let Some(search) = &result.initial_search {
                 result.standing = search.judgement.verdict.standing();
             }
-        } else if baseline.standing == Standing::Broken {
+        } else if baseline.standing == Standing::Violated {
             // The verdict is unchanged, so further alternatives are tried, which need the search.
             result.initial_search = beginning::search_initial_values(file, &limits);
         }

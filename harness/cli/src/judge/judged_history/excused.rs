@@ -115,7 +115,7 @@ impl JudgedHistory {
                 JudgedHistory::judge_recorded(self.file.with_history(&history), limits)?;
             let verdict = &judged_period.detailed.judgement.verdict;
             match verdict.standing() {
-                Standing::VIOLATED => return Ok(judged_period),
+                Standing::Violated => return Ok(judged_period),
                 Standing::Undecided => first_undecided = first_undecided.or(Some(judged_period)),
                 Standing::Holds => {}
             }
@@ -384,17 +384,17 @@ mod tests {
         for (excused, calls, expected) in [
             ("lost-writes", "w1 w2 ! r2 r1 r1", Holds),
             ("lost-writes", "w1 ! w2 r1", Holds),
-            ("lost-writes", "w1 w2 r1 ! r1 r1", Standing::VIOLATED),
-            ("lost-writes", "w1 w2 ! r2 r7", Standing::VIOLATED),
-            ("lost-writes", "w1 w2 ! r2 r2 r1", Standing::VIOLATED),
-            ("lost-writes", "w1 w2 ! r2 w3 r2", Standing::VIOLATED),
+            ("lost-writes", "w1 w2 r1 ! r1 r1", Standing::Violated),
+            ("lost-writes", "w1 w2 ! r2 r7", Standing::Violated),
+            ("lost-writes", "w1 w2 ! r2 r2 r1", Standing::Violated),
+            ("lost-writes", "w1 w2 ! r2 w3 r2", Standing::Violated),
             ("lost-writes", "w1 w2 ! r2 r1 w3 w4 ! r4 r3", Holds),
             ("stale-reads", "w1 w2 ! r1 r2", Holds),
-            ("stale-reads", "w1 w2 ! r1 r1", Standing::VIOLATED),
-            ("lost-writes", "w1 ! r7 w2 r2", Standing::VIOLATED),
-            ("lost-writes", "w1 ! r2 w2 r2", Standing::VIOLATED),
-            ("stale-reads", "w1 ! r7 r1", Standing::VIOLATED),
-            ("crash", "w1 w2 ! r1 r2", Standing::VIOLATED),
+            ("stale-reads", "w1 w2 ! r1 r1", Standing::Violated),
+            ("lost-writes", "w1 ! r7 w2 r2", Standing::Violated),
+            ("lost-writes", "w1 ! r2 w2 r2", Standing::Violated),
+            ("stale-reads", "w1 ! r7 r1", Standing::Violated),
+            ("crash", "w1 w2 ! r1 r2", Standing::Violated),
         ] {
             assert_eq!(standing(excused, calls), expected, "{excused}: {calls}");
         }

@@ -55,7 +55,7 @@ fn table(examination: &Examination) -> Html {
                     @for PromiseRow { name, standing, because } in rows {
                         tr {
                             th scope="row" { (name) }
-                            @if standing == Standing::VIOLATED {
+                            @if standing == Standing::Violated {
                                 td { span.bad { (in_a_word(standing)) } }
                             } @else { td { (in_a_word(standing)) } }
                             td.words { (prose(&because)) }

@@ -142,7 +142,7 @@ fn table_cell(assessment: &Assessment, row: &[(Level, Standing)], order: Precede
 
 fn level_cell(assessment: &Assessment, level: Level, standing: Standing) -> Html {
     html! {
-        span.bad[standing == Standing::VIOLATED] { (in_a_word(standing)) }
+        span.bad[standing == Standing::Violated] { (in_a_word(standing)) }
         @if assessment.asked == Some(level) { b { " (asked for)" } }
         br; span.note { (level) }
     }

@@ -32,7 +32,7 @@ fn print_severity(page: &mut Screen, examination: &Examination) {
     for guarantee in guarantees_worth_listing(examination) {
         match guarantee.standing {
             Standing::Holds => holding.push(guarantee.name),
-            Standing::VIOLATED => violated.push(guarantee),
+            Standing::Violated => violated.push(guarantee),
             Standing::Undecided => undecided.push(guarantee),
         }
     }

@@ -42,7 +42,7 @@ fn added_fields(doubt: &Doubt) -> Option<&[Arc<str>]> {
 /// The fields that can be no part of the key. `None` if this shortcut does not apply.
 fn refuted_fields(baseline: &BaselineVerdict<'_>, doubts: &[Doubt]) -> Option<Vec<Arc<str>>> {
     let file = baseline.file;
-    if baseline.standing != Standing::Broken
+    if baseline.standing != Standing::Violated
         || file.property() != Property::Linearizable
         || file.model().contents() != Contents::Value
         || file.beginning == Beginning::Any
