@@ -127,6 +127,14 @@ fn assert_exits(ways: &[(&str, i32)]) {
     }
 }
 
+#[cfg(slow_tests)]
+#[test]
+fn a_call_that_only_looks_like_a_sync_saves_nothing() {
+    for way in ["worker", "path", "device", "empty", "address"] {
+        assert_exits(&[(&format!("careless-{way}"), 1)]);
+    }
+}
+
 #[test]
 fn sqlite_loses_writes_only_without_its_syncs() {
     assert_exits(&[("sqlite-wal-full", 0), ("sqlite-wal-off", 1)]);

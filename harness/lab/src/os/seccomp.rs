@@ -72,7 +72,7 @@ const RENAMING: &[libc::c_long] = &[
 ];
 
 /// The calls that write to a file, or make it larger.
-const WRITING: &[libc::c_long] = &[
+pub(crate) const WRITING: &[libc::c_long] = &[
     libc::SYS_write,
     libc::SYS_pwrite64,
     libc::SYS_writev,

@@ -1,10 +1,13 @@
 """Registers on one node, kept in one of several ways: store.py IP PORT DATA WAY."""
 
+import ctypes
 import mmap
 import os
 import select
 import socket
 import sys
+import threading
+import time
 
 ip, port, data, way = sys.argv[1:]
 with open(f"{data}/pid", "w") as pid:
@@ -48,6 +51,31 @@ class Mapped:
         self.page.flush()
 
 
+class Careless(Log):
+    """A log that makes a call which looks like a sync, and saves nothing."""
+
+    def __init__(self):
+        super().__init__()
+        if way == "careless-worker":
+            synced = os.open(f"{data}/log", os.O_WRONLY | os.O_APPEND | os.O_DSYNC)
+            work = lambda: (time.sleep(0.3), os.write(synced, b"first 1\n"), time.sleep(99))
+            threading.Thread(target=work).start()
+
+    def put(self, key, value):
+        super().put(key, value)
+        libc = ctypes.CDLL(None)
+        if way == "careless-path":
+            libc.fsync(os.open(f"{data}/log", os.O_PATH))
+        elif way == "careless-device":
+            libc.syncfs(os.open("/dev/null", os.O_RDONLY))
+        elif way == "careless-empty":
+            os.write(os.open(f"{data}/log", os.O_WRONLY | os.O_DSYNC), b"")
+        elif way == "careless-address":
+            page = mmap.mmap(self.file, 0)
+            address = ctypes.addressof(ctypes.c_char.from_buffer(page))
+            libc.msync(ctypes.c_void_p(address + 1), len(page), 4)
+
+
 def answer(request):
     method, path = request.split()[:2]
     key, _, value = path[1:].partition("/")
@@ -60,6 +88,8 @@ def answer(request):
 
 if way in ("dsync", "idle-dsync", "elsewhere"):
     store = Log()
+elif way.startswith("careless"):
+    store = Careless()
 elif way == "mapped":
     store = Mapped()
 else:

@@ -2,7 +2,7 @@
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io;
+use std::io::{self, Read};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::process::{Pid, PidfdFlags, PidfdGetfdFlags, pidfd_getfd, pidfd_open};
 
 use crate::os::kernel::StoppedCall;
+use crate::os::seccomp::WRITING;
 
 /// The longest path, with its final zero.
 const PATH_MAX: usize = 4_096;
@@ -74,9 +75,21 @@ impl Caller {
         }
     }
 
-    /// Whether the thread has ended, and has been reaped.
-    pub(super) fn is_gone(&self) -> bool {
-        matches!(self.0.try_exists(), Ok(false))
+    /// Whether the thread surely is in no write: it has ended, or it waits in another call.
+    pub(super) fn is_outside_writes(&self) -> bool {
+        // The file begins with the number of the call, with -1 or with `running`: see
+        // proc_pid_syscall(5).
+        let mut start = [0; 4];
+        match File::open(self.file("syscall")).and_then(|mut file| file.read(&mut start)) {
+            Ok(_) => {
+                let start = String::from_utf8_lossy(&start);
+                let number = start
+                    .split_once(' ')
+                    .and_then(|(word, _)| word.parse().ok());
+                number.is_some_and(|number| number >= 0 && !WRITING.contains(&number))
+            }
+            Err(_) => matches!(self.0.try_exists(), Ok(false)),
+        }
     }
 
     pub(super) fn descriptor_path(&self, descriptor: u64) -> PathBuf {

@@ -2,13 +2,15 @@
 //! renames.
 
 use std::ffi::OsStr;
-use std::fs;
+use std::fs::{self, Metadata};
 use std::io;
 use std::ops::Range;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
 use super::caller::{AsyncOperation, Caller, WriteRequest, as_c_int};
+use super::room::PAGE_BYTES;
 use crate::os::kernel::StoppedCall;
 use crate::os::seccomp::{SYS_RENAMEAT, is_native, is_rename};
 use crate::os::shadow::{FileEffect, Scope, SyncedWrite};
@@ -66,7 +68,9 @@ impl Caller {
             // These calls flush data to disk. `sync_file_range` is absent, as it promises nothing.
             libc::SYS_fsync => self.decode_fsync(args, Scope::Inode)?,
             libc::SYS_fdatasync => self.decode_fsync(args, Scope::Data)?,
-            libc::SYS_sync | libc::SYS_syncfs => vec![FileEffect::SyncAll],
+            libc::SYS_sync => vec![FileEffect::SyncAll],
+            // Any file or folder will do, since outside the lab it may share the data's disk.
+            libc::SYS_syncfs if self.syncable(args[0])?.is_some() => vec![FileEffect::SyncAll],
             libc::SYS_msync => self.decode_msync(args)?,
             libc::SYS_io_submit => self.decode_io_submit(call)?,
 
@@ -119,22 +123,33 @@ impl Caller {
         })
     }
 
-    /// Decodes `fsync` or `fdatasync`, which matter only for regular files and folders.
+    /// Decodes `fsync` or `fdatasync`.
     fn decode_fsync(&self, args: [u64; 6], scope: Scope) -> io::Result<Vec<FileEffect>> {
         let [file, ..] = args;
+        let Some(metadata) = self.syncable(file)? else {
+            return Ok(Vec::new());
+        };
         let path = self.descriptor_path(file);
-        let metadata = path.metadata()?;
-        if metadata.is_file() || metadata.is_dir() {
-            Ok(vec![FileEffect::Sync(path, metadata, scope)])
-        } else {
-            Ok(Vec::new())
-        }
+        Ok(vec![FileEffect::Sync(path, metadata, scope)])
     }
 
-    /// Decodes `msync`, which makes data durable only with `MS_SYNC`.
+    /// The regular file or folder that a sync of this descriptor would reach. A descriptor with
+    /// `O_PATH` reaches none: see open(2).
+    fn syncable(&self, descriptor: u64) -> io::Result<Option<Metadata>> {
+        let link = self.descriptor_path(descriptor);
+        let metadata = link.metadata()?;
+        // The link's mode tells whether the descriptor can read or write: see proc_pid_fd(5).
+        let is_open = link.symlink_metadata()?.mode() & 0o600 != 0;
+        let is_on_disk = metadata.is_file() || metadata.is_dir();
+        Ok((is_open && is_on_disk).then_some(metadata))
+    }
+
+    /// Decodes `msync`, which makes data durable only with `MS_SYNC`. The kernel refuses an address
+    /// within a page, and any further flag but `MS_INVALIDATE`: see msync(2).
     fn decode_msync(&self, args: [u64; 6]) -> io::Result<Vec<FileEffect>> {
         let [start, length, flags, ..] = args;
-        if as_c_int(flags) & libc::MS_SYNC == 0 {
+        let is_at_page = start.is_multiple_of(PAGE_BYTES);
+        if !is_at_page || as_c_int(flags) & !libc::MS_INVALIDATE != libc::MS_SYNC {
             return Ok(Vec::new());
         }
         self.syncs_of_mapped_files(start, start.saturating_add(length))
@@ -150,12 +165,18 @@ impl Caller {
         let number = libc::c_long::from(call.number);
         let length = match number {
             libc::SYS_write | libc::SYS_pwrite64 => args[2],
-            libc::SYS_sendfile => args[3],
-            libc::SYS_splice | libc::SYS_copy_file_range => args[4],
+            libc::SYS_sendfile => self.length_of_copy(args[1], args[2], args[3])?,
+            libc::SYS_splice | libc::SYS_copy_file_range => {
+                self.length_of_copy(args[0], args[1], args[4])?
+            }
             // It syncs only the file's new layout.
             libc::SYS_fallocate => 0,
             _ => self.length_of_buffers(args[1], args[2])?,
         };
+        if length == 0 && number != libc::SYS_fallocate {
+            return Ok(None);
+        }
+
         let offset = match number {
             // To `pwritev2`, the offset -1 means the descriptor's position.
             libc::SYS_pwrite64 | libc::SYS_pwritev | libc::SYS_pwritev2 if args[3] != u64::MAX => {
@@ -177,6 +198,20 @@ impl Caller {
             flags,
         };
         self.effect_of_write(descriptor, request, Some(call.thread))
+    }
+
+    /// How many of the `asked` bytes a call can copy from `source`, which may be a shorter file.
+    /// It reads at the offset that `offset_address` holds, or else at the descriptor's position.
+    fn length_of_copy(&self, source: u64, offset_address: u64, asked: u64) -> io::Result<u64> {
+        let metadata = self.descriptor_path(source).metadata()?;
+        if !metadata.is_file() {
+            return Ok(asked);
+        }
+        let start = match offset_address {
+            0 => self.open_state(source)?.position,
+            address => self.read_words(address, 1)?[0],
+        };
+        Ok(asked.min(metadata.len().saturating_sub(start)))
     }
 
     /// The effect of a write that syncs itself, by its own flags or by those of its descriptor. The
@@ -280,6 +315,14 @@ impl Caller {
         {
             let Range { start, end } = mapping.addresses;
             if to <= start || end <= from {
+                continue;
+            }
+
+            // Linux syncs no mapping of a file that was opened only for reading (`VM_SHARED` in
+            // mm/msync.c). The mode of this link tells how the file was opened.
+            let link = self.file(&format!("map_files/{start:x}-{end:x}"));
+            let mode = link.symlink_metadata().map(|link| link.permissions());
+            if mode.is_ok_and(|mode| mode.readonly()) {
                 continue;
             }
 

@@ -210,7 +210,10 @@ impl State {
     }
 }
 
-/// Tells the shadow that the earlier writes of the calling thread, and of ended ones, are over.
+/// Tells the shadow that the earlier writes of the calling thread, and of idle or ended ones, are
+/// over.
 fn finish_writes_before(call: &StoppedCall, shadow: &mut Shadow) -> io::Result<()> {
-    shadow.finish_writes(|thread| thread == call.thread || Caller::of_thread(thread).is_gone())
+    shadow.finish_writes(|thread| {
+        thread == call.thread || Caller::of_thread(thread).is_outside_writes()
+    })
 }
