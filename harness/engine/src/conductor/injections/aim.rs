@@ -14,7 +14,8 @@ impl Injections {
         let (Action::SlowDisk { nodes, .. }
         | Action::FailDisk { nodes }
         | Action::FailWrites { nodes, .. }
-        | Action::FillDisk { nodes }) = action
+        | Action::FillDisk { nodes }
+        | Action::LockDisk { nodes }) = action
         else {
             return;
         };

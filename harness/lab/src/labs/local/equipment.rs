@@ -273,11 +273,10 @@ fn needs_sync_interception(plan: &Plan) -> bool {
     loses_unsynced_data(plan) || delays_or_fails_syncs || awaits_syncs
 }
 
-/// Whether the plan has a fault that counts only if a write of the node has failed.
+/// Whether the plan has a fault that counts only if a write of the node has failed, or that has to
+/// know which nodes write.
 fn needs_write_interception(plan: &Plan) -> bool {
-    has_fault(plan, |kind| {
-        matches!(kind, FaultKind::WriteFailure | FaultKind::FullDisk)
-    })
+    needs_private_disks(plan) || has_fault(plan, |kind| kind == FaultKind::WriteFailure)
 }
 
 /// Whether the plan has a fault that discards data which a node has written but not synced.

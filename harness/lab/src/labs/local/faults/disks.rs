@@ -349,7 +349,12 @@ async fn fail_once(local: &LocalCluster, node: &NodeName) -> Result<(), String> 
 async fn fail_writes(local: &LocalCluster, node: &NodeName, writes: Writes) -> Result<(), String> {
     let supervisor = supervisor(local, node)?;
     supervisor.decide_writes(writes);
-    while supervisor.write_counts().spoilt() == 0 {
+    // A write to a mapped file makes no call, and its failure is a signal: see mmap(2).
+    let has_bus_error = || {
+        let exit = local.nodes.exit(node);
+        writes == Writes::NoRoom && exit.is_some_and(|exit| exit.signal == Some(libc::SIGBUS))
+    };
+    while supervisor.write_counts().spoilt() == 0 && !has_bus_error() {
         sleep(POLL_INTERVAL).await;
     }
     Ok(())

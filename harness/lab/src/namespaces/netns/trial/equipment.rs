@@ -99,6 +99,7 @@ pub(super) fn saves() -> Support {
         FaultKind::SlowDisk,
         FaultKind::DiskFailure,
         FaultKind::FullDisk,
+        FaultKind::ReadOnlyDisk,
         FaultKind::WriteFailure,
     ]
     .into();
