@@ -315,6 +315,7 @@ struct LogOpener<'a> {
     copies: Vec<Arc<OutputCopy>>,
     /// The terminal for the standard output, until that is opened.
     terminal: Option<Terminal>,
+    is_searched: bool,
     secrets: &'a Arc<Secrets>,
 }
 
@@ -323,19 +324,21 @@ impl<'a> LogOpener<'a> {
         LogOpener {
             stdout_path,
             copies: Vec::new(),
+            is_searched: terminal.is_some(),
             terminal,
             secrets,
         }
     }
 
     /// Returns a descriptor that appends to the log at `path`. It leads straight to the file,
-    /// unless the output passes a terminal or has secrets to redact.
+    /// unless the output has secrets to redact or is searched. A script's `> /dev/stderr` would
+    /// empty a file, with the lines that the search has yet to read.
     fn open(&mut self, path: &Path) -> io::Result<OwnedFd> {
         let file = append(path)?;
         // Give the terminal only to the standard output: no runtime buffers standard error, and
         // many loggers change their format at a terminal.
         let terminal = self.terminal.take_if(|_| path == self.stdout_path);
-        if terminal.is_none() && self.secrets.is_empty() {
+        if !self.is_searched && self.secrets.is_empty() {
             return Ok(file.into());
         }
         let (copy, writer) = OutputCopy::start(terminal, file, path, self.secrets)?;
