@@ -125,7 +125,9 @@ fn draft(arguments: &MaelstromTest) -> Result<Scenario, Failure> {
 
 /// The command that starts a node: the absolute path of `--bin`, and its arguments.
 fn node_command(arguments: &MaelstromTest) -> Result<Vec<String>, Failure> {
-    let program = std::fs::canonicalize(&arguments.bin)
+    // A link stays as it is, since a program may choose its role by the name that it is called by.
+    let program = std::fs::metadata(&arguments.bin)
+        .and_then(|_| std::path::absolute(&arguments.bin))
         .with_context(|| format!("--bin {}", arguments.bin.display()))
         .map_err(Failure::usage)?;
     let mut command = vec![program.display().to_string()];

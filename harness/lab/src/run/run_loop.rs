@@ -376,18 +376,26 @@ impl RunLoop {
 
     /// Tells the user that the cluster is not ready yet, and how long it may take.
     fn warn_of_slow_start(&self, status: &ClusterStatus) {
-        let seen = describe_status(&*self.lab, status);
+        let seen = self.describe_start(status);
         let limit = span::format(self.options.start_deadline);
         tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
     }
 
-    /// The error for a cluster that was not ready in time, with the lab's hint at a cause.
+    /// What the nodes of a cluster that is not ready show, with the lab's hint at a cause.
+    fn describe_start(&self, status: &ClusterStatus) -> String {
+        let seen = describe_status(&*self.lab, status);
+        match self.lab.clue() {
+            Some(clue) => format!("{seen}; {clue}"),
+            None => seen,
+        }
+    }
+
+    /// The error for a cluster that was not ready in time.
     fn start_timeout_error(&self, status: &ClusterStatus) -> LabError {
         let nodes = self.folder.nodes();
-        let clue = self.lab.clue().map(|clue| format!("; {clue}"));
         LabError::NotServing {
             waited: self.options.start_deadline,
-            seen: describe_status(&*self.lab, status) + &clue.unwrap_or_default(),
+            seen: self.describe_start(status),
             nodes,
         }
     }

@@ -145,8 +145,16 @@ impl Lab for MaelstromLab {
     }
 
     fn clue(&self) -> Option<&'static str> {
-        let is_serving = self.nodes.values().all(MaelstromNode::serves);
-        (is_serving && !self.network.has_reply.load(Ordering::Relaxed)).then_some(
+        if self.network.has_reply.load(Ordering::Relaxed) {
+            return None;
+        }
+        if !self.nodes.values().all(MaelstromNode::serves) {
+            return Some(
+                "a node has to answer `init`, and for `broadcast` also `topology`: send each reply \
+                 to the request's `src`, with its `msg_id` in `in_reply_to`, and flush stdout",
+            );
+        }
+        Some(
             "the nodes have answered `init`, but no request in time: send each reply to the \
              request's `src`, with its `msg_id` in `in_reply_to`, and flush stdout",
         )
