@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use libc::*;
 use rustix::io::Errno;
+use testimony_engine::plan::virtual_lab::Difference;
 
 use super::Supervisor;
 use crate::files;
@@ -37,7 +38,7 @@ pub(super) const UNTRACED: &[i64] = &[
 /// The calls that fail with `ENOSYS`. Programs then use an older call, or do without.
 #[rustfmt::skip]
 const UNIMPLEMENTED: &[i64] = &[
-    SYS_clone3, SYS_statx, SYS_openat2, SYS_rseq, SYS_membarrier, SYS_copy_file_range,
+    SYS_clone3, SYS_statx, SYS_openat2, SYS_rseq, SYS_membarrier,
     SYS_get_mempolicy, SYS_set_mempolicy, SYS_mbind, SYS_pkey_alloc,
 ];
 
@@ -153,6 +154,8 @@ impl Supervisor {
             SYS_getdents64 => self.files.getdents64(machine, call),
             SYS_dup | SYS_dup2 | SYS_dup3 => duplicates::duplicate(machine, call),
             SYS_fcntl => self.emulate_fcntl(call),
+            SYS_copy_file_range => self.copy_file_range(call),
+            SYS_splice => self.refuse_splice(call),
 
             // An `ioctl` is intercepted on the standard output, or if it lists network interfaces.
             SYS_ioctl if call.int(0) == STDOUT_FILENO => self.files.control_output(machine, call),
@@ -199,6 +202,32 @@ impl Supervisor {
             F_DUPFD | F_DUPFD_CLOEXEC => duplicates::duplicate(&mut self.machine, call),
             _ => Ok(Reply::Kernel),
         }
+    }
+
+    /// Lets the kernel copy between two files of the run. A file from outside counts as being on
+    /// another file system, since machines differ in that.
+    fn copy_file_range(&mut self, call: &Call) -> Answer {
+        let machine = &mut self.machine;
+        let process = machine.process(call.process)?;
+        if process.unchanging_descriptors.contains(&call.int(0)) {
+            return Err(Errno::XDEV);
+        }
+        let target = machine.descriptor(call, call.int(2))?;
+        if !target.may_wait() {
+            self.files.inodes.modify(&target.stat, machine.clock.now());
+        }
+        Ok(Reply::Kernel)
+    }
+
+    /// Refuses `splice`, so that Go and Rust fall back to `read` and `write`. They begin with a
+    /// socket and a pipe, so a call with a file may come from a program that cannot do without.
+    fn refuse_splice(&mut self, call: &Call) -> Answer {
+        for side in [0, 2] {
+            if !self.machine.descriptor(call, call.int(side))?.may_wait() {
+                self.machine.journal.note_difference(Difference::Splice);
+            }
+        }
+        Err(Errno::INVAL)
     }
 
     /// Dispatches a system call whose first argument is a descriptor: a read, a write or an
@@ -313,8 +342,6 @@ impl Supervisor {
             REQUEST_CALL => self.answer_request(call),
             MARK_TIME_ZERO_CALL => self.mark_time_zero(),
 
-            // Refuse `splice`, so that Go and Rust fall back to `read` and `write`.
-            SYS_splice => Err(Errno::INVAL),
             SYS_clone if escapes_supervision(clone_flags(call)) => Ok(Reply::Unknown(
                 "clone out of the supervisor's sight".to_owned(),
             )),

@@ -16,6 +16,7 @@ pub enum Difference {
     Reuse,
     ShutForReading,
     SocketList,
+    Splice,
     TcpInfo,
     TerminalStop,
     TimeWait,
@@ -62,6 +63,7 @@ impl Difference {
                  them"
             }
             Difference::SocketList => "/proc/net/tcp listed the listeners, but no connections",
+            Difference::Splice => "splice from or to a file was refused with EINVAL",
             Difference::TcpInfo => {
                 "TCP_INFO gave the true state of a socket, but fixed times and sizes, and no counts"
             }
