@@ -5,8 +5,8 @@
 //! explains all answers, in which an operation that ended before another began comes before it
 //! (Herlihy and Wing 1990). [`check`] finds such an order and hands it over as a [`Witness`],
 //! which a small verifier has replayed in linear time; or it finds that there is none, and hands
-//! over a small [`Counterexample`] with the contradiction in words; or it runs out of its [`Budget`]
-//! and says so. There is no bool, and undecided is never green.
+//! over a small [`Counterexample`] with the contradiction in words; or it runs out of its
+//! [`Budget`] and says so. There is no bool, and undecided is never green.
 //!
 //! # In a test of one's own
 //!

@@ -22,7 +22,8 @@ pub(crate) struct Answer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Progress {
     pub(crate) term: u64,
-    /// How many commands the node had applied; see [`Service::applied`](crate::service::Service::applied).
+    /// How many commands the node had applied; see
+    /// [`Service::applied`](crate::service::Service::applied).
     pub(crate) applied: Option<u64>,
 }
 
