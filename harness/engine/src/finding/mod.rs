@@ -22,7 +22,7 @@ pub use exits::{Exit, Occasion, Shortage, in_sentences};
 pub use monitor::Monitor;
 pub(crate) use monitor::service::Restarts;
 pub use monitor::sieve::LineSieve;
-pub use output::{GoCrash, Stream, is_request_line, printable, without_numbers};
+pub use output::{CrashReader, Stream, is_request_line, printable, without_numbers};
 pub(crate) use patience::Wait;
 pub use patience::Waiting;
 pub use patience::{PATIENCE, Scheduling};

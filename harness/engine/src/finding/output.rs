@@ -1,5 +1,6 @@
 //! Reads the nodes' logs: their last lines, their panics, and the reason why a node ended.
 
+mod crash;
 mod go_crash;
 mod uncaught;
 
@@ -7,8 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use crate::units::nanos::Nanos;
-pub use go_crash::GoCrash;
-use uncaught::{NodeJsCrash, PythonCrash};
+pub use crash::CrashReader;
 
 /// How many lines of each stream are kept.
 const LINES_MAX: usize = 8;
@@ -56,9 +56,7 @@ pub(super) struct Tail {
     stderr: VecDeque<String>,
     /// The latest panic with the line after it. A stack trace pushes both out of the last lines.
     panic: Option<LoggedPanic>,
-    go_crash: GoCrash,
-    python_crash: PythonCrash,
-    node_js_crash: NodeJsCrash,
+    crash: CrashReader,
     /// When the last line was kept, and whether the node has served a request since.
     last_line_at: Nanos,
     has_served_since: bool,
@@ -102,9 +100,7 @@ impl Tail {
 
         self.last_line_at = now;
         if stream == Stream::Stderr {
-            self.go_crash.push(&line);
-            self.python_crash.push(&line);
-            self.node_js_crash.push(&line);
+            self.crash.push(&line);
         }
         let lines = match stream {
             Stream::Stdout => &mut self.stdout,
@@ -164,10 +160,8 @@ impl Tail {
         if self.has_served_since && self.last_line_at < since {
             return Vec::new();
         }
-        let crash = self.go_crash.beginning();
-        let crash = crash.or(self.python_crash.summary());
-        let stderr = match crash.or(self.node_js_crash.beginning()) {
-            Some(beginning) => Vec::from_iter(beginning),
+        let stderr = match self.crash.lines() {
+            Some(lines) => Vec::from_iter(lines),
             None => Vec::from_iter(&self.stderr),
         };
         let last = || self.stdout.iter().chain(stderr.iter().copied());

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use testimony_engine::NodeName;
-use testimony_engine::finding::{GoCrash, in_sentences, printable};
+use testimony_engine::finding::{CrashReader, in_sentences, printable};
 use tokio::sync::mpsc;
 
 use crate::os::process::{Child, Exit};
@@ -14,6 +14,8 @@ use crate::os::process::{Child, Exit};
 /// How many bytes from the end of a dead node's standard error are reported.
 const TAIL_BYTES: u64 = 2_000;
 const LINES_MAX: usize = 6;
+/// How many characters of each line of a crash are reported.
+const LINE_CHARS_MAX: usize = 500;
 /// How far from the end of the output the beginning of a crash is looked for.
 const DUMP_BYTES_MAX: u64 = 1 << 20;
 
@@ -110,21 +112,21 @@ pub(crate) fn last_lines(path: &Path, from: u64) -> Vec<String> {
     last.iter().map(|line| (*line).to_owned()).collect()
 }
 
-/// The end of a program's output. If that is Go's dump of all goroutines, whose end has only idle
-/// ones, it is the beginning of the crash instead.
+/// The end of a program's output. If that is a long crash, such as Go's dump of all goroutines, it
+/// is the part that tells the cause instead.
 pub(crate) fn tail(path: &Path) -> io::Result<String> {
-    let mut crash = GoCrash::default();
+    let mut crash = CrashReader::default();
     for line in tail_within(path, 0, DUMP_BYTES_MAX)?.lines() {
         if !line.trim().is_empty() {
-            crash.push(line);
+            crash.push(line.trim_end());
         }
     }
-    let Some(beginning) = crash.beginning() else {
+    let Some(lines) = crash.lines() else {
         return tail_within(path, 0, TAIL_BYTES);
     };
-    let mut text = beginning.join("\n");
-    text.truncate(text.floor_char_boundary(usize::try_from(TAIL_BYTES).unwrap_or(usize::MAX)));
-    Ok(text)
+    // Python tells the cause last, so cut each line and not the whole.
+    let lines = lines.iter().map(|line| format!("{line:.LINE_CHARS_MAX$}"));
+    Ok(Vec::from_iter(lines).join("\n"))
 }
 
 /// The last `bytes` of a file as trimmed text, but nothing before the offset `from`.
@@ -141,13 +143,29 @@ pub(crate) fn tail_within(path: &Path, from: u64, bytes: u64) -> io::Result<Stri
 mod tests {
     use super::*;
 
+    fn quoted(output: &str) -> String {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, output).unwrap();
+        tail(file.path()).unwrap()
+    }
+
+    #[test]
+    fn a_long_crash_of_python_or_node_js_is_quoted_with_its_cause() {
+        let head = "Traceback (most recent call last):";
+        let frames = "  File \"kv.py\", line 2, in f\n    g()\n".repeat(100);
+        let link = "During handling of the above exception, another exception occurred:";
+        let python = quoted(&format!(
+            "{head}\n{frames}KeyError: 'port'\n\n{link}\n\n{head}\n{frames}SystemExit: 1\n"
+        ));
+        assert!(python.contains("KeyError: 'port'") && python.ends_with("SystemExit: 1"));
+
+        let frames = "    at Module.load (node:internal/modules/cjs/loader:1266:32)\n".repeat(50);
+        let node_js = quoted(&format!("Error: no port\n{frames}\nNode.js v20.1.0\n"));
+        assert!(node_js.starts_with("Error: no port\n"), "{node_js}");
+    }
+
     #[test]
     fn a_crash_of_go_is_quoted_from_its_beginning_unless_other_output_follows() {
-        let quoted = |output: &str| {
-            let file = tempfile::NamedTempFile::new().unwrap();
-            std::fs::write(&file, output).unwrap();
-            tail(file.path()).unwrap()
-        };
         let idle = "goroutine 7 [sleep]:\nmain.wait()\n\t/app/main.go:9 +0x1d\n\n".repeat(300);
         let panic = format!("listening\npanic: no leader\n\n{idle}");
         assert!(quoted(&panic).starts_with("panic: no leader\ngoroutine 7"));

@@ -6,14 +6,14 @@ const LINES_MAX: usize = 8;
 
 /// Takes the lines of a program's standard error, and keeps the beginning of its latest crash.
 #[derive(Clone, Debug, Default)]
-pub struct GoCrash {
+pub(super) struct GoCrash {
     beginning: Vec<String>,
     last_line: String,
 }
 
 impl GoCrash {
     /// Takes the next line that is not empty.
-    pub fn push(&mut self, line: &str) {
+    pub(super) fn push(&mut self, line: &str) {
         if is_signal(line) || line.starts_with("panic: ") || line.starts_with("fatal error: ") {
             self.beginning.clear();
             // A library in C prints its failed assertion just before it aborts.
@@ -28,7 +28,7 @@ impl GoCrash {
     }
 
     /// The first lines of the crash with which the output ends, if it ends with one.
-    pub fn beginning(&self) -> Option<&[String]> {
+    pub(super) fn beginning(&self) -> Option<&[String]> {
         // A dump ends with the file of a frame, or with the registers after a signal. Any other
         // line is from a later start of the program.
         let last = &self.last_line;

@@ -125,7 +125,9 @@ impl NodeJsCrash {
         }
 
         if !line.starts_with(' ') {
-            self.lines = vec![line.to_owned()];
+            // Most lines of any server come here, so reuse the memory.
+            self.lines.resize(1, String::new());
+            line.clone_into(&mut self.lines[0]);
         } else if line.starts_with("    at ") && self.lines.len() < LINES_MAX {
             self.lines.push(line.trim_end_matches(" {").to_owned());
         }
