@@ -45,7 +45,6 @@ pub fn skew_clock(process: u32, jump_ms: i64, drift_ppm: i64) -> io::Result<usiz
 ///
 /// # Errors
 /// Outside the box.
-#[doc(hidden)]
 pub fn allow_holds(are_allowed: bool) -> io::Result<()> {
     ask(&Request::AllowHolds(are_allowed)).map(drop)
 }
@@ -62,7 +61,6 @@ pub fn move_to(host: Host) -> io::Result<()> {
 ///
 /// # Errors
 /// Outside the box.
-#[doc(hidden)]
 pub fn present_as_terminal(pipe: BorrowedFd<'_>) -> io::Result<()> {
     let pipe = pipe.as_raw_fd();
     ask(&Request::PresentAsTerminal { pipe }).map(drop)
@@ -134,7 +132,6 @@ pub fn decide(id: u64, error: Option<i32>) -> io::Result<()> {
 ///
 /// # Errors
 /// Outside the box.
-#[doc(hidden)]
 pub fn cut_short(id: u64, bytes: usize) -> io::Result<()> {
     ask(&Request::CutShort { id, bytes }).map(drop)
 }

@@ -9,6 +9,8 @@
 //! [`supervise`]. Programs in the box can use [`inside`]. [`run_to`] stops a run for a debugger.
 //!
 //! The box needs Linux on x86-64; elsewhere it refuses every order.
+//!
+//! This crate is internal to Testimony, and any of its names may change in any release.
 
 #![cfg_attr(
     all(target_os = "linux", target_arch = "x86_64"),

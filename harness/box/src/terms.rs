@@ -41,7 +41,6 @@ pub(crate) const MARK_TIME_ZERO_CALL: i64 = 0x7e58;
 
 /// The specification of a run. Equal orders give equal runs, wherever their files and folders lie.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Order {
     /// The first program and its arguments. The run ends when it exits, and the scheduler gives it
     /// only short delays.
@@ -69,39 +68,28 @@ pub struct Order {
     /// makes it lag that much.
     pub patience: Duration,
     /// The real time that an interrupted command gets to end by itself.
-    #[doc(hidden)]
     pub grace: Duration,
     /// Whether to write [`paths::TRACE`].
     pub trace: bool,
     /// Whether the run also records its programs' answers and log lines as [points to stop
     /// at](Account::landmarks). Its in-memory folders are then not saved.
-    #[serde(default)]
     pub survey: bool,
     /// Whether the box skips work that tests nothing, such as Go's idle polls and the memory of
     /// preallocated files. The same seed then gives another run.
-    #[serde(default)]
     pub lean: bool,
     /// The instructions before which threads on the hosts may be held.
-    #[serde(default)]
     pub breakpoints: Vec<CodeAddress>,
     /// The only hit of a breakpoint on each host that holds its thread. Without it they are drawn.
-    #[serde(default)]
     pub hit: Option<u64>,
     /// How much of the code on the hosts is single-stepped for [`Account::sample`].
-    #[serde(default)]
     pub sampling: Option<Sampling>,
     /// The real time that those steps may take.
-    #[doc(hidden)]
-    #[serde(default)]
     pub sample_time: Option<Duration>,
     /// One instruction of each loop in which threads are known to wait, from earlier runs that
     /// ended with [`Ending::FoundLoop`].
-    #[serde(default)]
     pub loops: Vec<CodeAddress>,
     /// Whether the run may end with [`Ending::FoundLoop`].
-    #[serde(default)]
     pub finds_loops: bool,
-    #[serde(default)]
     pub(crate) breakpoint: Option<Breakpoint>,
 }
 
@@ -157,7 +145,6 @@ pub struct Project {
 
 /// The result of a run in the box.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Account {
     /// How the run ended.
     pub ending: Ending,
@@ -170,7 +157,6 @@ pub struct Account {
     /// The calls that the supervisor does not know, and answered with `ENOSYS`.
     pub unknown_calls: BTreeSet<String>,
     /// The ways in which the box behaved otherwise than Linux may, each as a sentence.
-    #[serde(default)]
     pub differences: BTreeSet<String>,
     /// The threads that were interrupted because they computed for too long. A run with any is not
     /// repeatable.
@@ -180,22 +166,17 @@ pub struct Account {
     pub files: BTreeSet<PathBuf>,
     /// The points at which programs on the hosts exited, and with [`Order::survey`] those at which
     /// they answered or logged.
-    #[serde(default)]
     pub landmarks: Vec<Landmark>,
     /// The time of the run's last [point](crate::Point).
-    #[serde(default)]
     pub length: Duration,
     /// The threads that were held at the order's breakpoints.
-    #[serde(default)]
     pub holds: Vec<Hold>,
     /// The result of [`Order::sampling`].
-    #[serde(default)]
     pub sample: Option<CodeSample>,
 }
 
-/// How a run in the box ended. It may gain variants.
+/// How a run in the box ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Ending {
     /// The command ended with this exit code; 128 and its number for a signal.
     Exited(i32),

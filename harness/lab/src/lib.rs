@@ -10,10 +10,12 @@
 //! network, and `os` starts and signals processes.
 //!
 //! Only the netns lab needs Linux; other systems report it as unsupported.
+//!
+//! This crate is internal to Testimony, and any of its names may change in any release.
 
 mod lab;
-pub mod labs;
-pub mod link;
+mod labs;
+mod link;
 mod namespaces;
 mod os;
 mod recording;
@@ -28,10 +30,8 @@ pub use lab::death::Death;
 pub use lab::error::LabError;
 pub use labs::local::nodes::command_line;
 pub use labs::local::run;
-pub use link::Links;
-pub use os::process::{EXEC_SUBCOMMAND, Entrance, Exit, Launcher, sees_processes};
-#[doc(hidden)]
-pub use os::process::{ProcessorLoad, is_linux};
+pub use link::{Links, NoSuchLink, Traffic};
+pub use os::process::{Entrance, Launcher, ProcessorLoad, is_linux, sees_processes};
 pub use recording::secrets::{holds_secret, remove_secrets};
 pub use run::{Ended, LabOptions, Progress};
 pub use testimony_engine::quoted;

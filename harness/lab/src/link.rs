@@ -8,16 +8,15 @@ mod proxy;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::SocketAddr;
-use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{Link, NodeName};
 use tokio::task::JoinSet;
 
 pub use gate::Traffic;
 pub(crate) use probe::Probe;
 use proxy::{Proxy, Way};
-pub use testimony_engine::fault::links::Shape;
 pub(crate) use testimony_engine::fault::links::{Effect, LinkFault, LinkFaults};
 
 /// All directed links of a cluster. Dropping it closes every connection.
@@ -27,9 +26,6 @@ pub struct Links {
     addresses: BTreeMap<Link, SocketAddr>,
     _listeners: JoinSet<()>,
 }
-
-// Assert that `Links` stays unwind safe, because users' code may hold it across `catch_unwind`.
-const _: fn(&Links) -> &(dyn UnwindSafe + RefUnwindSafe) = |links| links;
 
 /// A link was named that joins no two nodes of this cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -137,7 +133,7 @@ impl Links {
 
     /// Whether some node has connected to another over a link. If none has, they know each other
     /// from elsewhere, and whatever is done to the links does nothing to them.
-    pub fn are_used(&self) -> bool {
+    pub(crate) fn are_used(&self) -> bool {
         let mut proxies = self.proxies.values();
         proxies.any(|proxy| proxy.forward.counters.read().connections > 0)
     }

@@ -21,7 +21,7 @@ use testimony_consensus::audit::Guarantees;
 use testimony_consensus::bug::Bug;
 use testimony_consensus::replica::{Breach, Role, Setup, View};
 use testimony_core::Ending;
-use testimony_engine::finding::{self, FindingKind, Stream};
+use testimony_engine::finding::{self, FindingKind, Shortage, Stream};
 use testimony_engine::hunt::Served;
 use testimony_engine::plan::{LinkOrder, SimKeys};
 use testimony_engine::proof::BreakOff;
@@ -566,9 +566,9 @@ impl<'a> World<'a> {
         let monitor = self.conductor.monitor();
         let node = &self.names[place];
         for line in log.lines() {
-            monitor.logged(self.now, node, Stream::Stderr, line);
+            monitor.logged(self.now, node, Stream::Stderr, line, line);
         }
-        monitor.exited(self.now, node, None);
+        monitor.exited(self.now, node, None, Shortage::default());
     }
 
     /// Records the run's first violated invariant, and adds it to the story. The run goes on, since

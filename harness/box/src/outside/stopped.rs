@@ -16,7 +16,6 @@ const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A stopped run. Its processes end when this is dropped, or when this process dies.
 #[derive(Debug)]
-#[non_exhaustive]
 pub struct Stopped {
     /// The point at which the run has stopped, and its stopped processes.
     pub standstill: Standstill,

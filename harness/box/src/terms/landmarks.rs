@@ -9,7 +9,6 @@ use super::requests::Host;
 
 /// The point before a thread's call, signal or hold. Equal runs have equal points.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Point {
     /// The time since the command [started its clock](crate::inside::start_clock).
     pub time: Duration,
@@ -22,7 +21,6 @@ pub struct Point {
 /// An exit, a log line or an answer of a program, with the point at which a replay can stop just
 /// before it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Landmark {
     /// The point of the run just before the program's action.
     pub point: Point,
@@ -34,7 +32,6 @@ pub struct Landmark {
 
 /// An action of a program before which a replay can stop.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Act {
     /// The program ended with this exit code; 128 and its number for a signal.
     Exit(i32),
@@ -47,7 +44,6 @@ pub enum Act {
 
 /// A thread that has stood still at one of the order's [breakpoints](crate::Order::breakpoints).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Hold {
     /// The point at which the thread reached the instruction.
     pub point: Point,
@@ -61,7 +57,6 @@ pub struct Hold {
 
 /// Where a run is to stop.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Breakpoint {
     /// Stop before the first system call or signal at or after this virtual time.
     Time(Duration),
@@ -71,7 +66,6 @@ pub enum Breakpoint {
 
 /// A run at its breakpoint.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Standstill {
     /// The point at which the run has stopped.
     pub point: Point,
@@ -84,7 +78,6 @@ pub struct Standstill {
 
 /// A process to which a debugger can attach.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct StoppedProcess {
     /// The process's host.
     pub host: Host,

@@ -34,7 +34,6 @@ pub type Route = (Host, Host);
 
 /// The faults of a link. The default is a healthy link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Conditions {
     /// Whether the link is cut. The bytes of connections then wait, and datagrams are lost.
     pub cut: bool,
@@ -50,7 +49,6 @@ pub struct Conditions {
 
 /// A counter of the traffic on links since the start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Count {
     /// The connections that were attempted, and the datagrams that were sent.
     Uses,
@@ -65,7 +63,6 @@ pub enum Count {
 
 /// Something that has happened on a link. Times count from the request to watch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum Traffic {
     /// Bytes have reached the link, whether they will cross it or not.
     Sent {
@@ -99,7 +96,6 @@ pub struct Interception {
 
 /// A system call that is blocked until the intercepting program lets it proceed or fail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Intercepted {
     /// The id by which a decision refers to the call.
     pub id: u64,

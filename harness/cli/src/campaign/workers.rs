@@ -346,7 +346,7 @@ pub(crate) fn work(folder: &Path, inside: bool) -> Result<u8, Failure> {
     if plan.lab_kind().row().has_addresses && !inside {
         let mut folders = vec![order.runs.out().to_owned()];
         folders.extend(order.earlier);
-        let entered = testimony_lab::netns::enter_with_folders(&program::words(), &folders);
+        let entered = testimony_lab::netns::enter(&program::words(), &folders);
         return entered.map_err(|error| Failure::without_namespaces(&error));
     }
     #[cfg(target_os = "linux")]

@@ -200,14 +200,10 @@ impl Monitor {
     }
 
     /// Checks a line of a node's log for the scenario's patterns, for texts that can explain an
-    /// exit, and for panics.
-    pub fn logged(&mut self, now: Nanos, node: &NodeName, stream: Stream, line: &str) {
-        self.logged_redacted(now, node, stream, line, line);
-    }
-
-    /// The same for a `line` from which secrets were removed. Searches see the `original`, so that
-    /// no value of a variable can hide a finding, and findings quote only the `line`.
-    pub fn logged_redacted(
+    /// exit, and for panics. The `line` was the `original` before its secrets were removed.
+    /// Searches see the `original`, so that no value of a variable can hide a finding, and findings
+    /// quote only the `line`.
+    pub fn logged(
         &mut self,
         now: Nanos,
         node: &NodeName,

@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use testimony_engine::NodeName;
+use testimony_engine::finding::Exit;
 use testimony_engine::finding::{CrashReader, in_sentences, printable};
 use tokio::sync::mpsc;
 
-use crate::os::process::{Child, Exit};
+use crate::os::process::Child;
 
 /// How many bytes from the end of a dead node's standard error are reported.
 const TAIL_BYTES: u64 = 2_000;
@@ -34,7 +35,7 @@ pub struct Death {
 impl Death {
     /// Describes which nodes ended, and the cause that their output gives. Nodes that ended in the
     /// same way share a sentence.
-    pub fn in_sentences(deaths: &[Death]) -> Vec<String> {
+    pub(crate) fn in_sentences(deaths: &[Death]) -> Vec<String> {
         in_sentences(
             deaths
                 .iter()
@@ -43,7 +44,6 @@ impl Death {
     }
 
     /// Quotes the last lines of the `stdout` file in a node's folder. `None` if there are none.
-    #[doc(hidden)]
     pub fn quote_stdout_in(folder: &Path) -> Option<String> {
         end_of("stdout", &last_lines(&folder.join("stdout"), 0).join("\n"))
     }

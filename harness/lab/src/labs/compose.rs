@@ -40,9 +40,8 @@ use cluster::ContainerCluster;
 use commands::Commands;
 use container::ContainerContext;
 
-pub use crate::namespaces::sidecar::serve as serve_as_sidecar;
+pub use crate::namespaces::sidecar::serve_as_sidecar;
 pub use preflight::{PreflightError, ResolvedFile, requirements, suggest};
-pub use project::SIDECAR_SUBCOMMAND;
 pub use project::suggestion::Suggestion;
 
 /// The folder, within the run's, for copies of mounted files. It is hidden, so that no pack
@@ -55,7 +54,7 @@ const COUNT_PATIENCE: Duration = Duration::from_secs(2);
 /// [`run`](crate::run()), plus `compose.log` and the other services' output in `services/`.
 ///
 /// Whichever way this ends, also if this process is killed, the run's containers, networks, volumes
-/// and images are removed. The launcher's program must offer [`SIDECAR_SUBCOMMAND`].
+/// and images are removed. The launcher's program must offer `__sidecar`.
 ///
 /// # Errors
 /// If an image is missing, the cluster does not serve, or the recording cannot be written.

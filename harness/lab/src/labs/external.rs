@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use testimony_engine::{
-    Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, LabKind, NodeName, NodeStatus,
-    Plan, ProcessId, Target,
+    Action, BoxFuture, Client, ClientOptions, Cluster, ClusterNode, NodeName, NodeStatus, Plan,
+    ProcessId, Target,
 };
 
 use crate::lab::Lab;
@@ -16,9 +16,6 @@ use crate::lab::error::LabError;
 use crate::lab::injection::Prepared;
 use crate::run::host::LabHost;
 use crate::run::{BuildLab, BuiltLab, Ended, LabOptions, perform};
-
-/// The lab's name in plans.
-pub const LAB: &str = LabKind::External.name();
 
 /// Runs a plan on the cluster that its `external` names. The recording is that of
 /// [`run`](crate::run()), and `commands/` has what the user's commands said.

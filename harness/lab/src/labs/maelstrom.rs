@@ -35,9 +35,6 @@ use cluster::MaelstromLab;
 pub use network::MessageCounts;
 use settings::RouterSettings;
 
-/// The name of both this lab and its target in plans.
-pub const LAB: &str = LabKind::Maelstrom.name();
-
 /// Describes the test target for programs written for Jepsen's Maelstrom, which exchange JSON
 /// messages on stdin and stdout: the workloads, faults and default settings that it supports.
 pub fn info() -> TargetInfo {
@@ -77,7 +74,7 @@ pub fn info() -> TargetInfo {
     let opt_in_faults = [KillOne, KillMinority, KillAll, KillSite, RollingRestart];
 
     // The target has the name of the only test environment (lab) in which it runs.
-    let lab_name = LAB;
+    let lab_name = LabKind::Maelstrom.name();
     let consistency_models = workloads::models();
     TargetInfo {
         name: lab_name.to_owned(),

@@ -31,11 +31,6 @@ struct Watcher(Box<Watch>);
 
 type Watch = dyn Fn(&[u8]) + Send + Sync;
 
-// The public type `Links` must stay unwind safe. That is sound, because a watcher only forwards
-// events.
-impl std::panic::UnwindSafe for Watcher {}
-impl std::panic::RefUnwindSafe for Watcher {}
-
 impl std::fmt::Debug for Watcher {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Watcher")

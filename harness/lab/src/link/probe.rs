@@ -63,8 +63,9 @@ impl Probe {
 
 #[cfg(test)]
 mod tests {
+    use testimony_engine::fault::links::Shape;
+
     use super::*;
-    use crate::link::Shape;
     use crate::link::proxy::Way;
 
     #[tokio::test]

@@ -15,12 +15,12 @@ mod trial;
 mod words;
 
 pub(crate) use counts::LinkCounts;
-pub use enter::{be_first, cross, enter, enter_with_folders};
+pub use enter::{be_first, cross, enter};
 pub(crate) use network::netlink::{Device, Netlink};
 pub(crate) use network::{BridgeNetwork, connections};
-pub use support::{Support, Support as Faculty};
+pub use support::Support;
 pub use trial::{try_from_outside, try_out};
-pub use words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, LAB, TRY_SUBCOMMAND};
+pub use words::TRY_SUBCOMMAND;
 
 #[cfg(test)]
 mod tests;

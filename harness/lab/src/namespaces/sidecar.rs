@@ -9,10 +9,13 @@ pub(crate) mod protocol;
 mod server;
 
 #[cfg(target_os = "linux")]
-pub use server::serve;
+pub use server::serve_as_sidecar;
 
 /// Always fails: a sidecar runs in a container, and so on Linux.
 #[cfg(not(target_os = "linux"))]
-pub fn serve(_: impl std::io::BufRead, _: impl std::io::Write + Send) -> std::io::Result<()> {
+pub fn serve_as_sidecar(
+    _: impl std::io::BufRead,
+    _: impl std::io::Write + Send,
+) -> std::io::Result<()> {
     Err(std::io::ErrorKind::Unsupported.into())
 }

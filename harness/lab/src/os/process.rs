@@ -13,8 +13,7 @@ mod system;
 
 pub(crate) use child::Child;
 pub(crate) use child::orphans::Orphans;
-pub use exec::EXEC_SUBCOMMAND;
-pub(crate) use exec::{has_become_its_program, path_of_host};
+pub(crate) use exec::{EXEC_SUBCOMMAND, has_become_its_program, path_of_host};
 pub(crate) use output::catch_up;
 pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
@@ -23,7 +22,6 @@ pub use system::interface::Entrance;
 #[cfg(target_os = "linux")]
 pub(crate) use system::linux::{bind_to_parent, enter_network, read_thread_files};
 pub use system::{ProcessorLoad, is_linux, sees_processes};
-pub use testimony_engine::finding::Exit;
 
 /// The error for a feature that only Linux has.
 pub(crate) fn needs_linux() -> std::io::Error {

@@ -255,7 +255,7 @@ impl NodeWatch {
     pub(super) fn died(&mut self, now: Nanos, conductor: &mut Conductor, death: &Death) -> bool {
         self.read_logs(now, conductor, Some(&death.node));
         let monitor = conductor.monitor();
-        let is_explained = monitor.exited_with(now, &death.node, Some(death.exit), self.shortage());
+        let is_explained = monitor.exited(now, &death.node, Some(death.exit), self.shortage());
         self.restart_nodes(now, conductor);
         is_explained
     }
@@ -355,7 +355,7 @@ impl NodeWatch {
             if let Some(at) = self.lab.last_failed_disk_call(node) {
                 monitor.disk_call_failed(at, node);
             }
-            monitor.logged_redacted(now, node, stream, line, &self.secrets.restore(line));
+            monitor.logged(now, node, stream, line, &self.secrets.restore(line));
         });
     }
 

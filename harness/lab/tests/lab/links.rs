@@ -5,9 +5,9 @@ use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{Link, NodeName};
 use testimony_lab::Links;
-use testimony_lab::link::Shape;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{Instant, timeout};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use prerequisites::skip_without;
 use tempfile::TempDir;
-use testimony_engine::Chance;
+use testimony_engine::{Chance, DiskRules};
 use testimony_lab::disks::{Saves, Supervisor, VolatileDisk};
 
 use crate::disks::{DEADLINE, Saver, command, node, now};
@@ -106,7 +106,8 @@ fn prepared(program: &str) -> TempDir {
 fn lose(python: &str, program: &str, saves: Saves, watch: fn(&Supervisor, &mut Saver)) -> String {
     let folder = prepared(&format!("{program}\nprint('\\ndone', flush=True)"));
     let data = folder.path().join("data");
-    let supervisor = Supervisor::of_disk(VolatileDisk::of(&data).unwrap()).unwrap();
+    let supervisor =
+        Supervisor::of_disk(VolatileDisk::new(&data, DiskRules::default()).unwrap()).unwrap();
     supervisor.decide(&node(), saves);
     let mut saver = Saver::start(
         &supervisor,

@@ -81,7 +81,7 @@ fn folder_at(path: &Path) -> PathBuf {
 /// Calls this program again, with the same words, in namespaces of its own. Returns its exit code.
 pub(crate) fn enter(folders: &[PathBuf]) -> Result<u8, Failure> {
     let words = program::words();
-    netns::enter_with_folders(&words, folders).or_else(|error| refused(&error, &words))
+    netns::enter(&words, folders).or_else(|error| refused(&error, &words))
 }
 
 /// `__enter`: enters the new namespaces.

@@ -138,9 +138,11 @@ fn show_positions(monitor: &mut Monitor, now: Nanos, words: &str) {
 fn apply_node_event(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &str) {
     match event.split_once(' ').unwrap() {
         ("logs", "50 lines") => {
-            (0..50).for_each(|_| monitor.logged(now, node, Stream::Stderr, "  at a frame"));
+            (0..50).for_each(|_| {
+                monitor.logged(now, node, Stream::Stderr, "  at a frame", "  at a frame")
+            });
         }
-        ("logs", line) => monitor.logged(now, node, Stream::Stderr, line),
+        ("logs", line) => monitor.logged(now, node, Stream::Stderr, line, line),
         ("exits", words) => {
             // A negative code stands for a signal.
             let code: i32 = words.split(' ').next().unwrap().parse().unwrap();
@@ -153,7 +155,7 @@ fn apply_node_event(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &
                 lacks_memory: words.ends_with("memory"),
                 lacks_disk: words.ends_with("disk"),
             };
-            monitor.exited_with(now, node, Some(exit), shortage);
+            monitor.exited(now, node, Some(exit), shortage);
         }
         ("writes", "again") => monitor.went_on_after_disk(node.clone()),
         ("fails", "a disk call") => monitor.disk_call_failed(now, node),

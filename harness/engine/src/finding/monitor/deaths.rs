@@ -18,15 +18,9 @@ const STARTUP_LINES_MAX: usize = 1_000;
 
 impl Monitor {
     /// A node has ended by itself after its last [`logged`](Self::logged) line. A simulated node
-    /// has no `exit`. Returns whether the scenario or a fault explains it.
-    pub fn exited(&mut self, now: Nanos, node: &NodeName, exit: Option<Exit>) -> bool {
-        self.exited_with(now, node, exit, Shortage::default())
-    }
-
-    /// Records that a node has ended by itself, as [`exited`](Self::exited) does. `shortage` says
-    /// whether the machine lacked memory or disk space. Returns whether the scenario or a fault
-    /// explains the exit.
-    pub fn exited_with(
+    /// has no `exit`. `shortage` says whether the machine lacked memory or disk space. Returns
+    /// whether the scenario or a fault explains the exit.
+    pub fn exited(
         &mut self,
         now: Nanos,
         node: &NodeName,

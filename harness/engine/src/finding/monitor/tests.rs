@@ -58,13 +58,13 @@ fn inject(monitor: &mut Monitor, action: &Action) {
 /// A negative `code` stands for a signal.
 fn exit(monitor: &mut Monitor, time: u64, node: u32, code: i32, log: &str) {
     for line in log.lines() {
-        monitor.logged(at(time), &n(node), Stream::Stderr, line);
+        monitor.logged(at(time), &n(node), Stream::Stderr, line, line);
     }
     let exit = Exit {
         code: (code >= 0).then_some(code),
         signal: (code < 0).then_some(-code),
     };
-    monitor.exited(at(time), &n(node), Some(exit));
+    monitor.exited(at(time), &n(node), Some(exit), Shortage::default());
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn the_scenario_decides_what_a_survived_panic_is() {
     ] {
         let mut monitor = cluster(rules, Required::default());
         for line in ["thread 'a' panicked at a.rs:1:1:", "no leader", "serving"] {
-            monitor.logged(at(3), &n(1), Stream::Stdout, line);
+            monitor.logged(at(3), &n(1), Stream::Stdout, line, line);
         }
         assert_eq!(severities(&monitor), expected);
     }
@@ -138,7 +138,7 @@ fn a_panic_about_a_broken_connection_is_only_a_warning() {
     ] {
         let mut monitor = usual();
         for line in lines {
-            monitor.logged(at(3), &n(1), Stream::Stderr, line);
+            monitor.logged(at(3), &n(1), Stream::Stderr, line, line);
         }
         assert_eq!(severities(&monitor), [expected], "{lines:?}");
     }
@@ -214,7 +214,7 @@ fn a_declared_fault_explains_no_panic_long_after_its_heal() {
         monitor.healing(at(3), 1);
         monitor.healed(at(3), 1);
         for line in ["thread 'a' panicked at a.rs:1:1:", "trap", "serving"] {
-            monitor.logged(at(time), &n(1), Stream::Stdout, line);
+            monitor.logged(at(time), &n(1), Stream::Stdout, line, line);
         }
         assert_eq!(monitor.findings()[0].is_violation(), expected.is_none());
         assert_eq!(monitor.findings()[0].excuse, expected);
@@ -492,7 +492,7 @@ fn a_panic_after_which_a_node_never_serves_is_a_crash_however_busy_the_machine_i
     for (serves_again, kind) in [(false, FindingKind::Crash), (true, FindingKind::Stall)] {
         let mut monitor = cluster("panic = 'warning'", Required::default());
         for line in [&place, "range end out of bounds"] {
-            monitor.logged(at(2), &n(2), Stream::Stderr, line);
+            monitor.logged(at(2), &n(2), Stream::Stderr, line, line);
         }
         if serves_again {
             monitor.served(at(3), &n(2));

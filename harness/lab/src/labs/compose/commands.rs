@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
+use testimony_engine::finding::Exit;
 use testimony_engine::finding::printable;
 use tokio::io::AsyncWriteExt;
 use tokio::net::unix::pipe;
@@ -15,7 +16,7 @@ use super::cleaner::Cleaner;
 use super::engine::{ComposeProgram, DOCKER};
 use super::project::Project;
 use crate::lab::death::last_lines;
-use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
+use crate::os::process::{Child, Pipes, Spawner, Start};
 
 /// The file in the run's folder with the output of the Compose and Docker commands.
 pub(super) const LOG: &str = "compose.log";

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use testimony_engine::finding::Exit;
 use testimony_engine::{BoxFuture, NodeName};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{sleep, timeout};
@@ -19,7 +20,7 @@ use crate::lab::death::{Death, quote_output_in, tail};
 use crate::lab::error::LabError;
 use crate::lab::packet_faults::PacketLinks;
 use crate::lab::verification::error_text;
-use crate::os::process::{Child, Exit};
+use crate::os::process::Child;
 
 /// The exit code of a container that SIGKILL has ended.
 const KILLED: i32 = 128 + 9;

@@ -16,7 +16,6 @@ use crate::os::process::secrets_of;
 
 /// Why a compose file cannot run.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum PreflightError {
     /// The machine lacks a container engine, Compose, or a program for the sidecars.
     #[error("{0}")]

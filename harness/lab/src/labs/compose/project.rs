@@ -22,7 +22,7 @@ use mounts::FolderCopy;
 /// The label whose value is the name of the run's project.
 pub(super) const LABEL: &str = "testimony.run";
 /// The hidden subcommand that must call [`serve_as_sidecar`](super::serve_as_sidecar).
-pub const SIDECAR_SUBCOMMAND: &str = "__sidecar";
+pub(super) const SIDECAR_SUBCOMMAND: &str = "__sidecar";
 
 /// The keys of a service that belong to its network namespace.
 const NETWORK_NAMESPACE_SETTINGS: [&str; 8] = [

@@ -96,7 +96,7 @@ impl Equipment {
         for node in plan.node_names() {
             let data = folder.data(&node);
             let supervisor = if tracks_durability {
-                Supervisor::of_disk(VolatileDisk::with_rules(&data, disk_rules.clone())?)?
+                Supervisor::of_disk(VolatileDisk::new(&data, disk_rules.clone())?)?
             } else {
                 Supervisor::start()?
             };

@@ -11,13 +11,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use testimony_engine::finding::Exit;
 use testimony_engine::finding::Occasion;
 use testimony_engine::{NodeName, NodeSpec, Program};
 use tokio::sync::mpsc;
 
 use crate::lab::death::{Death, watch};
 use crate::lab::sighting::Sighting;
-use crate::os::process::{Child, Exit, Spawner};
+use crate::os::process::{Child, Spawner};
 pub(crate) use handling::Handling;
 use node::LocalNode;
 pub(crate) use node::NodeEnvironment;

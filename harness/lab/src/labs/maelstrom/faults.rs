@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{Action, BoxFuture, Link, NodeName};
 use tokio::time::sleep;
 
 use super::cluster::MaelstromLab;
 use crate::lab::injection::{Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, all, over_if_ended, prefix_error};
-use crate::link::{Effect, LinkFault, Shape};
+use crate::link::{Effect, LinkFault};
 
 /// How often a node is asked whether it is back.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);

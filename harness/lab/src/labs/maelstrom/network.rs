@@ -11,6 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{Chance, Flaws, Link, Nanos, NodeName};
 use testimony_sim::{Passage, SimNetwork};
 use tokio::sync::{Notify, mpsc};
@@ -19,12 +20,10 @@ use tokio::time::sleep_until;
 use super::message::MaelstromMessage;
 use super::services::{NAMES, Services};
 use super::settings::RouterSettings;
-use crate::link::Shape;
 use crate::os::clock::Clock;
 
 /// How many messages the programs of a run have caused.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct MessageCounts {
     /// The messages between nodes, and between nodes and services, whether they arrived or not.
     pub between_servers: u64,

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use testimony_engine::NodeName;
+use testimony_engine::finding::Exit;
 use testimony_engine::finding::own::is_banner;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::unix::pipe;
@@ -22,7 +23,7 @@ use super::network::MessageRouter;
 use crate::lab::RunChannels;
 use crate::lab::death::watch as watch_over;
 use crate::lab::error::LabError;
-use crate::os::process::{Child, Exit, Pipes, Spawner, Start};
+use crate::os::process::{Child, Pipes, Spawner, Start};
 use crate::run::host::conversation::LINE_MAX;
 
 /// The sender of `init`, as in Maelstrom itself.

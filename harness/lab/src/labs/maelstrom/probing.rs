@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use testimony_engine::Link;
+use testimony_engine::fault::links::Shape;
 use tokio::time::{sleep, timeout};
 
 use super::cluster::MaelstromLab;
 use super::network::ProbeMessage;
 use crate::lab::injection::ALL_CUT;
 use crate::lab::verification::Seen;
-use crate::link::{LinkFault, Shape};
+use crate::link::LinkFault;
 
 /// How long to wait for a probe that a fault may drop. On a healthy link, a message takes a few
 /// milliseconds.

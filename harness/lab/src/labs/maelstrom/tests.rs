@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{Action, Fault, Flaws, Link, NodeName, Plan, Scenario};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -13,7 +14,6 @@ use super::message::{MaelstromMessage, body};
 use super::network::MessageRouter;
 use super::*;
 use crate::lab::{Lab, RunChannels};
-use crate::link::Shape;
 use crate::os::process::Launcher;
 use crate::recording::folder::Folder;
 use crate::run::injections::Injections;

@@ -43,7 +43,7 @@ pub(crate) struct Loss {
 }
 
 impl VolatileDisk {
-    pub(crate) fn with_rules(_: &Path, _: DiskRules) -> io::Result<Self> {
+    pub(crate) fn new(_: &Path, _: DiskRules) -> io::Result<Self> {
         Err(needs_linux())
     }
 

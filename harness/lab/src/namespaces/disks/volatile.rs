@@ -34,16 +34,12 @@ struct State {
 }
 
 impl VolatileDisk {
-    /// Begins to follow a folder, whose present state counts as synced.
+    /// Begins to follow a folder, whose present state counts as synced. The `rules` may be stricter
+    /// than ext4's.
     ///
     /// # Errors
     /// If the folder cannot be read or watched.
-    pub fn of(folder: &Path) -> io::Result<Self> {
-        VolatileDisk::with_rules(folder, DiskRules::default())
-    }
-
-    /// Like [`Self::of`], with `rules` that are stricter than ext4's.
-    pub(crate) fn with_rules(folder: &Path, rules: DiskRules) -> io::Result<Self> {
+    pub fn new(folder: &Path, rules: DiskRules) -> io::Result<Self> {
         open_files::raise_limit()?;
         let shadow = Ok(Shadow::read(folder, rules)?);
         Ok(VolatileDisk {

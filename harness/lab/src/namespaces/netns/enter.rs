@@ -25,7 +25,8 @@ use rustix::process::{
 };
 use rustix::thread::UnshareFlags;
 
-use super::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, forwarder};
+use super::forwarder;
+use super::words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG};
 use crate::os::process::bind_to_parent;
 use shared_memory::KeptFolder;
 
@@ -36,22 +37,13 @@ const OWN: UnshareFlags = UnshareFlags::NEWNET
     .union(UnshareFlags::NEWUTS)
     .union(UnshareFlags::NEWIPC);
 
-/// Runs this program with [`INSIDE_FLAG`] and the arguments `words` in new namespaces, and returns
-/// its exit code. The process must have one thread.
+/// Runs this program with `--inside` and the arguments `words` in new namespaces, and returns
+/// its exit code. The command reads or writes in `folders`. The process must have one thread.
 ///
 /// # Errors
 /// If this program cannot be started again. Why it could not enter is told by the process that
 /// tried, which then ends with an exit code of its own.
-pub fn enter(words: &[OsString]) -> io::Result<u8> {
-    enter_with_folders(words, &[])
-}
-
-/// Like [`enter`], for a command that reads or writes in these folders.
-///
-/// # Errors
-/// As for [`enter`].
-#[doc(hidden)]
-pub fn enter_with_folders(words: &[OsString], folders: &[PathBuf]) -> io::Result<u8> {
+pub fn enter(words: &[OsString], folders: &[PathBuf]) -> io::Result<u8> {
     let mut command = call(ENTER_SUBCOMMAND)?;
     shared_memory::announce(folders, &mut command)?;
     command

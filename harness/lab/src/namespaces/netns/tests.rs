@@ -56,7 +56,7 @@ impl Scene {
         let draft = Scenario {
             seed: Some(1),
             nodes: Some(3),
-            lab: Some(super::LAB.to_owned()),
+            lab: Some(testimony_engine::LabKind::Netns.name().to_owned()),
             ..Scenario::default()
         };
         let mut plan = Plan::resolve(draft, &target.info()).unwrap();

@@ -4,6 +4,7 @@
 
 mod counts;
 mod support;
+#[expect(dead_code, reason = "only Linux enters namespaces")]
 mod words;
 
 use std::collections::BTreeSet;
@@ -18,20 +19,14 @@ use testimony_engine::{Link, NodeName};
 use tokio::runtime::Handle;
 
 pub(crate) use counts::LinkCounts;
-pub use support::{Support, Support as Faculty};
-pub use words::{ENTER_SUBCOMMAND, FIRST_SUBCOMMAND, INSIDE_FLAG, LAB, TRY_SUBCOMMAND};
+pub use support::Support;
+pub use words::TRY_SUBCOMMAND;
 
 use super::packets::{self, Treatment};
 use crate::os::process::needs_linux;
 
 /// Always fails: this needs Linux.
-pub fn enter(_: &[OsString]) -> io::Result<u8> {
-    Err(needs_linux())
-}
-
-/// Always fails: this needs Linux.
-#[doc(hidden)]
-pub fn enter_with_folders(_: &[OsString], _: &[PathBuf]) -> io::Result<u8> {
+pub fn enter(_: &[OsString], _: &[PathBuf]) -> io::Result<u8> {
     Err(needs_linux())
 }
 

@@ -23,7 +23,10 @@ const DEVICES: &str = "/sys/class/net";
 ///
 /// # Errors
 /// If the orders cannot be read.
-pub fn serve(orders: impl BufRead, output: impl Write + Send + 'static) -> io::Result<()> {
+pub fn serve_as_sidecar(
+    orders: impl BufRead,
+    output: impl Write + Send + 'static,
+) -> io::Result<()> {
     let (reports, queue) = mpsc::channel();
     // A separate thread writes the reports, so that a lab that reads slowly does not block the
     // packet switch.

@@ -23,7 +23,7 @@ use stand_in::StandIn;
 
 /// The hidden subcommand that the lab calls on its launcher, and that must call
 /// [`Entrance::become_node`].
-pub const EXEC_SUBCOMMAND: &str = "__exec";
+pub(crate) const EXEC_SUBCOMMAND: &str = "__exec";
 
 impl Entrance {
     /// Becomes `program`. The process must have one thread. Returns only if that did not work:

@@ -10,8 +10,10 @@ use std::os::unix::process::CommandExt;
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::{Mutex, PoisonError};
 
+use testimony_engine::finding::Exit;
+
+use super::family;
 use super::system::interface::Handle;
-use super::{Exit, family};
 
 const SCRIPT: &str = r#"
 groups=

@@ -16,7 +16,6 @@ use interface::System;
 pub(crate) const AS_MACOS: &str = "TESTIMONY_AS_MACOS";
 
 /// Whether the labs use the features that only Linux has.
-#[doc(hidden)]
 pub fn is_linux() -> bool {
     static IS_LINUX: LazyLock<bool> =
         LazyLock::new(|| cfg!(target_os = "linux") && std::env::var_os(AS_MACOS).is_none());
@@ -53,7 +52,6 @@ pub fn sees_processes() -> Result<(), String> {
 }
 
 /// The load of the machine's processors from some moment on.
-#[doc(hidden)]
 pub struct ProcessorLoad(Box<dyn interface::LoadMeter>);
 
 impl ProcessorLoad {

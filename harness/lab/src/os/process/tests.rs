@@ -6,6 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use prerequisites::{Process, has_linux, has_ps, processes, state_of};
+use testimony_engine::finding::Exit;
 use testimony_engine::scenario::secrets::Secrets;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::time::timeout;

@@ -40,11 +40,6 @@ pub(super) struct Entry {
 }
 
 impl Image {
-    /// Whether the image has a file.
-    pub fn has_files(&self) -> bool {
-        self.entries.values().any(|entry| entry.metadata.is_file())
-    }
-
     /// Replaces the entries of `folder`, which may be a mount point, with this image.
     ///
     /// # Errors

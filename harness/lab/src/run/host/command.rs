@@ -8,10 +8,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
+use testimony_engine::finding::Exit;
 
 use crate::lab::death::tail_within;
 use crate::lab::verification::Seen;
-use crate::os::process::{Child, Exit, Spawner, Start};
+use crate::os::process::{Child, Spawner, Start};
 use crate::recording::folder::Folder;
 
 /// How many characters of a command's output are quoted.

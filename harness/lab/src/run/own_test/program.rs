@@ -7,11 +7,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use std::{fs, io};
 
+use testimony_engine::finding::Exit;
 use testimony_engine::finding::FindingKind;
 use testimony_engine::scenario::own_test::TestProgram;
 
 use super::context::TestContext;
-use crate::os::process::{Child, Exit, Start};
+use crate::os::process::{Child, Start};
 use crate::run::host::command::Running;
 
 /// Where the workload program writes its history, relative to the run's folder.

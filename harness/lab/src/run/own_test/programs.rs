@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use testimony_engine::finding::Exit;
 use testimony_engine::finding::own::of_exit;
 use testimony_engine::finding::{Finding, FindingKind, Monitor};
 use testimony_engine::proof::{Excuse, Proof};
@@ -21,7 +22,7 @@ use super::program::{HISTORY, STOP};
 use super::service::{LastCalls, ServiceAtEnd};
 use crate::lab::death::{last_lines, tail_within};
 use crate::lab::error::LabError;
-use crate::os::process::{Exit, catch_up};
+use crate::os::process::catch_up;
 
 /// If the run cannot see a workload program's operations, the program gets at least `recovery`
 /// divided by this to complete some after the last fault.

@@ -51,7 +51,6 @@ const ROUTERS: [&str; 2] = ["router", "mongos"];
 
 /// The settings that `testimony init --from` writes into `[compose]`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Suggestion {
     /// The name of the Compose project.
     pub name: String,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use testimony_engine::fault::idleness::Idleness;
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{Link, NodeName, Plan, Scenario};
 use tokio::sync::mpsc;
 
@@ -15,7 +16,7 @@ use crate::lab::death::Death;
 use crate::lab::verification::Seen;
 use crate::labs::local::LocalLab;
 use crate::labs::local::network::proxies::Proxies;
-use crate::link::{Links, Shape};
+use crate::link::Links;
 use crate::os::clock::Clock;
 use crate::recording::folder::Folder;
 use crate::run::injections::Injections;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use testimony_engine::fault::idleness::Idleness;
+use testimony_engine::fault::links::Shape;
 use testimony_engine::{BoxFuture, Link, NodeName};
 use tokio::time::Instant;
 
@@ -13,7 +14,7 @@ use super::{CutCounts, CutWatch, Network, UsedLinks, reset_when_connected};
 use crate::lab::events::EventSink;
 use crate::lab::injection::{ALL_CUT, Injection, Prepared, UNSUPPORTED};
 use crate::lab::verification::{Seen, error_text};
-use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, Shape, Traffic};
+use crate::link::{Effect, LinkFault, LinkFaults, Links, Probe, Traffic};
 
 /// How long to watch that a probe's byte does not cross a newly cut link. On a healthy link, a byte
 /// takes far less.

@@ -278,8 +278,8 @@ async fn listen(
                 message_log.note(from, to, sent, arrived);
             }
 
-            // This task only observes, so an unknown or unreadable report need not end the run.
-            Ok(_) | Err(_) => {}
+            // This task only observes, so an unreadable report need not end the run.
+            Err(_) => {}
         }
     }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use futures_util::future::{join_all, try_join_all};
+use testimony_engine::finding::Exit;
 use testimony_engine::scenario::secrets::Secrets;
 use testimony_engine::{NodeFile, NodeName, NodeSpec, Program, quoted};
 use tokio::time::Instant;
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 use super::handling::SharedHandling;
 use crate::lab::death::tail;
 use crate::namespaces::disks::Supervisor;
-use crate::os::process::{Child, Exit, Orphans, Spawner, Start};
+use crate::os::process::{Child, Orphans, Spawner, Start};
 
 /// How long a restart waits for the children of a killed server. It then kills them, as a service
 /// manager does: one that holds a port or a lock would keep a correct server from starting.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use testimony_engine::{Chance, FaultKind, Link, NodeName};
+use testimony_engine::{Chance, DiskRules, FaultKind, Link, NodeName};
 
 use super::super::enter::shared_memory;
 use super::super::{BridgeNetwork, enter};
@@ -146,7 +146,7 @@ pub(super) async fn power() -> Support {
 }
 
 async fn lose_power(folder: &Path) -> io::Result<()> {
-    let supervisor = Supervisor::of_disk(VolatileDisk::of(folder)?)?;
+    let supervisor = Supervisor::of_disk(VolatileDisk::new(folder, DiskRules::default())?)?;
     supervise(&supervisor, folder)?;
     let gone = async {
         while supervisor.has_processes() {

@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use testimony_engine::finding::Exit;
 use testimony_engine::power::FailedRestart;
 use testimony_engine::{NodeName, span};
 use tokio::time::{Instant, sleep};
@@ -18,7 +19,7 @@ use super::{LatestLoss, Power, PowerStage};
 use crate::lab::death::last_lines;
 use crate::labs::local::nodes::Handling;
 use crate::namespaces::disks::{Image, Loss};
-use crate::os::process::{Exit, family};
+use crate::os::process::family;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a node must keep running after its first answer to count as started. An etcd with a
