@@ -193,10 +193,9 @@ impl<'a> ColumnCheck<'a> {
     ) -> Verdict {
         let model = self.history.model();
         for_object!(model, B => match RecordedJudge::<B>::new(model, self.initial.as_ref()) {
-            Ok(judge) => {
-                let budget = &self.budget;
-                shrink::find_counterexample(&judge, history, recorded, key, furthest, budget, preface)
-            }
+            Ok(judge) => shrink::find_counterexample(
+                &judge, history, recorded, key, furthest, &self.budget, preface,
+            ),
             Err(problem) => Verdict::Undecided(Exhausted::because(Reason::NotCovered(problem))),
         })
     }
