@@ -8,6 +8,7 @@
 
 mod brute;
 mod columns;
+mod concluding;
 mod corpus;
 mod counterexample_size;
 mod cross_check;

@@ -33,7 +33,7 @@ pub use findings::run::finding::Violation;
 pub use findings::run::logs::{LogFile, LogLine};
 pub use findings::run::stops::NumberedOperation;
 pub use findings::stopped_early::StoppedEarly;
-pub use findings::understanding::{self, Tally};
+pub use findings::understanding;
 pub use formats::junit;
 pub use formats::quotation;
 pub use overview::abridger::Abridger;

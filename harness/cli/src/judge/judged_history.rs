@@ -11,7 +11,8 @@ use std::time::Duration;
 
 use testimony_checker::Verdict;
 use testimony_history::{Event, Promise, Property};
-use testimony_report::{Abridger, ExcusedAnswers, Report, Tally, Timings, evidence, quotation};
+use testimony_report::understanding::Tally;
+use testimony_report::{Abridger, ExcusedAnswers, Report, Timings, evidence, quotation};
 
 use crate::files::history_file::HistoryFile;
 use crate::files::reading::Beginning;

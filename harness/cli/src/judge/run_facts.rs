@@ -34,6 +34,7 @@ pub(super) fn evidence<'a>(
 pub(super) fn of<'a>(plan: &'a Plan, end: &'a RunEnd, decision: &'a Decision) -> RunFacts<'a> {
     let mut run = RunFacts::new(plan, &end.summary).decided(decision);
     run.deaths = &end.why_broken;
+    run.dead_nodes = &end.dead_nodes;
     run.ending = end.ending.as_ref();
     run.stopped_early = end.stopped_early.as_ref();
     run.costs = end.costs.as_ref().map(|counted| costs(counted, plan, end));

@@ -102,17 +102,17 @@ fn a_hunt_below_its_floor_or_its_minimums_is_undecided() {
     let hunt = |minimums: &str, options: &str| {
         let keys = format!("hunt = {{ failover = '250ms', at_least = {{ {minimums} }} }}");
         file(at, "scenario.toml", [BRIEF, &keys].concat());
-        typed(at, &format!("hunt --seed 7 --jobs 1 {options}"))
+        typed(at, &format!("hunt --jobs 1 {options}"))
     };
 
     // No seed but the first begins after the time is up.
-    hunt("", "--for 1ms")
+    hunt("", "--seed 7 --for 1ms")
         .exits_with(3)
         .says(&["1 judged seed, and a pass needs 10", "that takes --for"]);
     typed(at, "merge runs/results.json --out merged").exits_with(3);
-    hunt("runs = 1", "--for 1ms").exits_with(0);
-    hunt("faults = 1, fault_kinds = 1", "--seeds 1").exits_with(0);
-    hunt("elections = 500", "--seeds 1")
+    hunt("runs = 1", "--seed 7 --for 1ms").exits_with(0);
+    hunt("faults = 1, fault_kinds = 1", "--seeds 7..8").exits_with(0);
+    hunt("elections = 500", "--seeds 7..8")
         .exits_with(3)
         .says(&["a pass needs 500: give it more seeds"]);
 }

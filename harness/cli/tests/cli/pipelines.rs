@@ -57,16 +57,16 @@ fn the_action_hunts_from_a_seed_that_no_other_build_has() {
 fn a_nightly_hunt_goes_on_after_a_finding_and_marks_it_by_the_night_before() {
     let said = [
         "",
-        "--target broadcast --time 2s --rate 30 --nodes 3 --seeds 3 --no-shrink",
+        "--target broadcast --time 2s --rate 30 --nodes 3 --no-shrink",
         "3",
     ];
     let mut github = Github::new();
     github.more = vec![("inputs.hunt", "5m")];
     github.event = "schedule";
-    github.place.use_real_program();
+    github.place.use_real_program_for_three_seeds();
     let mut gitlab = Gitlab::hunting();
     gitlab.set("CI_PIPELINE_SOURCE", "schedule");
-    gitlab.place.use_real_program();
+    gitlab.place.use_real_program_for_three_seeds();
     for mark in ["new", "ongoing"] {
         github.build += 1;
         github.artifacts.clear();

@@ -172,6 +172,7 @@ impl RunProperties {
         checked.obstacle = Some(obstacle.to_owned());
     }
 
+    /// Whether nothing is recorded of any property.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -10,7 +10,7 @@ use super::findings;
 use crate::words::phrase;
 
 /// The sentence for a history of transactions that is legal only because no write was ever read.
-pub const NO_WRITE_READ: &str = "No read shows any write, or too few writes are read afterwards, \
+pub(crate) const NO_WRITE_READ: &str = "No read shows any write, or too few writes are read afterwards, \
     so nothing was tested.";
 /// The same for a history of objects.
 pub(crate) const UPDATES_UNREAD: &str = "Next to nothing was tested, since an update counts only \

@@ -18,8 +18,8 @@ use testimony_engine::power::{Outage, RuleEffect, refusal_in_words};
 use testimony_engine::proof::{EndRecord, Proof};
 use testimony_engine::trigger::{StrikeLog, Trigger};
 use testimony_engine::{
-    ClientPlace, DeclaredExit, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos, Plan,
-    Recovery, RunSummary, Shortcoming, StatusSample, Stretch, ThreadHold,
+    ClientPlace, DeclaredExit, FaultKind, InjectionRecord, InjectionTrouble, Moment, Nanos,
+    NodeName, Plan, Recovery, RunSummary, Shortcoming, StatusSample, Stretch, ThreadHold,
 };
 
 use crate::blame::power;
@@ -41,7 +41,6 @@ const SCHEDULE_MAX: usize = 60;
 
 /// A run, apart from its history. Start from [`RunFacts::new`], and set what else is known.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub struct RunFacts<'a> {
     /// The plan of the run.
     pub plan: &'a Plan,
@@ -49,9 +48,10 @@ pub struct RunFacts<'a> {
     pub summary: &'a RunSummary,
     /// The run's findings about its nodes. The first violation among them leads the report.
     pub findings: Vec<Finding>,
-    /// Other reasons why the run tested too little, in sentences. Runs before 0.1.2 have their
-    /// crashes here.
+    /// Other reasons why the run tested too little, in sentences.
     pub deaths: &'a [String],
+    /// The nodes whose death is among those reasons, and need not be a finding.
+    pub dead_nodes: &'a [NodeName],
     /// The violation that ended the run before its time, if one did.
     pub stopped_early: Option<&'a StoppedEarly>,
     /// The faults that were injected, and when.
@@ -125,7 +125,6 @@ impl Report<'_> {
 
     /// The names of the faults that the run has injected. One that was not seen to take effect may
     /// still have done so.
-    #[doc(hidden)]
     pub fn fault_names(&self) -> BTreeSet<String> {
         let injections = self.run.iter().flat_map(|run| run.injections);
         injections.map(|fault| fault.name().to_owned()).collect()
@@ -248,6 +247,7 @@ impl<'a> RunFacts<'a> {
             summary,
             findings: Vec::new(),
             deaths: &[],
+            dead_nodes: &[],
             stopped_early: None,
             injections: &[],
             exits: &[],
@@ -273,7 +273,6 @@ impl<'a> RunFacts<'a> {
 
     /// Attaches the run's decision, and replaces the findings by those of the decision.
     #[must_use]
-    #[doc(hidden)]
     pub fn decided(mut self, decision: &'a Decision) -> Self {
         self.findings.clone_from(&decision.findings);
         self.decision = Some(decision);
@@ -281,7 +280,6 @@ impl<'a> RunFacts<'a> {
     }
 
     /// The system calls that the lab has refused, because a power loss could not follow them.
-    #[doc(hidden)]
     pub fn refused_calls(&self) -> Vec<String> {
         let endings = self.ending.iter();
         let calls = endings.flat_map(|ending| ending.observations.refused_calls.keys());
@@ -544,7 +542,6 @@ impl<'a> RunFacts<'a> {
     }
 
     /// Whether the injection only served to leave a bare majority.
-    #[doc(hidden)]
     pub fn is_absence(&self, record: &InjectionRecord) -> bool {
         self.ending
             .is_some_and(|ending| ending.observations.absences.contains(&record.injection))
@@ -576,14 +573,7 @@ impl<'a> RunFacts<'a> {
                 .filter(is_crash)
                 .flat_map(|finding| &finding.nodes),
         );
-        // Older runs keep their deaths as sentences: `n1, n2 and n3 ended by themselves`.
-        let dead = self
-            .deaths
-            .iter()
-            .filter_map(|sentence| sentence.split_once(" ended by "));
-        let dead = dead.flat_map(|(names, _)| names.split([' ', ',']));
-        let is_node = |word: &&str| self.plan.node_names().contains(&(*word).into());
-        let down = nodes.map(|node| node.as_str()).chain(dead.filter(is_node));
+        let down = nodes.chain(self.dead_nodes).map(NodeName::as_str);
         Vec::from_iter(BTreeSet::from_iter(down))
     }
 

@@ -11,7 +11,6 @@ use crate::words::phrase;
 
 /// The operations of a history, counted by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
 pub struct Tally {
     /// Operations that took effect.
     pub completed: u64,

@@ -133,7 +133,7 @@ fn undecided_and_broken_say_what_to_do() {
         seconds: 0,
         ..SHAPE
     };
-    let page = page_of(&nothing, None, RunOutcome::Broken);
+    let page = page_of(&nothing, Some(&verdict::linearizable()), RunOutcome::Broken);
     keep("broken", &page);
     assert_self_contained("broken", &page);
     assert!(page.contains("Look at the nodes"));

@@ -122,8 +122,15 @@ fn reports_with_status(
     let (history, _) = sample.recording.history(model).expect("it pairs");
     let judgement = check_recorded(model, None, &history, &Budget::for_tests());
     let mut plan = plan(&SHAPE, &sample);
-    let summary = summary(&SHAPE, &sample);
     plan.nodes = 3;
+
+    // The few operations are an excerpt of a run that had enough for a pass.
+    let mut summary = summary(&SHAPE, &sample);
+    summary
+        .operations
+        .entry("read".to_owned())
+        .or_default()
+        .completed += 1_000;
     let mut report = report(&sample, &plan, &summary, Some(&judgement));
     report.model = model;
     let losses = losses(&CompactHistory::of(model, &history), Setting::default());

@@ -278,7 +278,7 @@ fn a_hunt_gives_up_a_fault_only_after_ten_misses() {
         return;
     };
     for (runs, is_dropped) in [(3, false), (12, true)] {
-        let hunt = format!("hunt --runs {runs} --jobs 1 --json");
+        let hunt = format!("hunt --seeds {runs} --jobs 1 --json");
         let answer = typed(folder.path(), &hunt).exits_with(4);
         let results: serde_json::Value = serde_json::from_str(&answer.stdout).unwrap();
         assert_eq!(

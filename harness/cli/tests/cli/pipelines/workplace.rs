@@ -123,6 +123,25 @@ impl Workplace {
         );
     }
 
+    /// Like `use_real_program`, but a hunt ends after three seeds, and not when its time is up.
+    #[cfg(slow_tests)]
+    pub(crate) fn use_real_program_for_three_seeds(&self) {
+        let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
+        let script = r#"#!/bin/sh
+for word; do
+  shift
+  if [ "$last" = --seed ]; then
+    set -- "$@" --seeds "$word..$((word + 3))"
+  elif [ "$word" != --seed ]; then
+    set -- "$@" "$word"
+  fi
+  last=$word
+done
+"#;
+        let program = format!("{script}exec {real} \"$@\"\n");
+        self.write("programs/testimony", &program);
+    }
+
     /// How often the program was built.
     pub(crate) fn builds(&self) -> usize {
         self.calls().iter().filter(|call| *call == "built").count()
