@@ -10,8 +10,8 @@ use super::findings;
 use crate::words::phrase;
 
 /// The sentence for a history of transactions that is legal only because no write was ever read.
-pub(crate) const NO_WRITE_READ: &str = "No read shows any write, or too few writes are read afterwards, \
-    so nothing was tested.";
+pub(crate) const NO_WRITE_READ: &str = "No read shows any write, or too few writes are read \
+    afterwards, so nothing was tested.";
 /// The same for a history of objects.
 pub(crate) const UPDATES_UNREAD: &str = "Next to nothing was tested, since an update counts only \
     if its key is read afterwards. End the history with a read of each key.";

@@ -63,19 +63,12 @@ impl Report<'_> {
     }
 }
 
-/// Writes the cases as one suite. A violation is a failure, undecided and broken are errors.
+/// Writes the cases as one suite, with the skipped ones last. A violation is a failure, and
+/// undecided and broken are errors.
 ///
 /// # Errors
 /// If writing to `out` fails.
-pub fn write(suite: &str, cases: &[Case], out: &mut impl io::Write) -> io::Result<()> {
-    write_with_skipped(suite, cases, &[], out)
-}
-
-/// Writes one suite, in which the skipped cases follow the others.
-///
-/// # Errors
-/// If writing to `out` fails.
-pub fn write_with_skipped(
+pub fn write(
     suite: &str,
     cases: &[Case],
     skipped: &[SkippedCase],

@@ -376,7 +376,7 @@ fn an_annotation_is_one_line_and_only_when_red() {
 fn a_run_as_a_test_case() {
     let case = with_violation(|report| report.to_junit());
     let mut xml = Vec::new();
-    junit::write("testimony", &[case], &mut xml).unwrap();
+    junit::write("testimony", &[case], &[], &mut xml).unwrap();
     let xml = String::from_utf8(xml).unwrap();
     assert!(
         xml.contains("<failure type=\"violation\" message=\"6 of 7 reads were stale")

@@ -200,7 +200,7 @@ impl Output {
         };
         output::write(path, JUNIT, |out| {
             let suite = format!("testimony {}", self.command);
-            junit::write_with_skipped(&suite, cases, &self.skipped, out)
+            junit::write(&suite, cases, &self.skipped, out)
         })
     }
 }

@@ -235,7 +235,7 @@ impl Answers {
         terminal::objects(self.objects);
         if let Some(path) = &arguments.junit {
             console::warn_on_error(output::write(path, JUNIT, |out| {
-                junit::write("testimony check", &self.cases, out)
+                junit::write("testimony check", &self.cases, &[], out)
             }));
         }
         let outcomes = self.cases.iter().map(|case| case.outcome);
