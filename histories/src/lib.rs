@@ -73,5 +73,5 @@ pub use testimony_core::{
     Naming, OnlinePairing, OpId, Operation, Order, Origin, Outcome, Paired, Place, PlacedEvent,
     Position, Precedence, Predicate, Process, Promise, Property, Reach, ReadError, ReadProblem,
     RecordedHistory, Recorder, Recording, Reply, Rule, Stamp, Transaction, Transactions, Transfer,
-    Value, Verb, Warning, compact, micros_of, spelled_alike,
+    Value, Verb, Warning, compact, micros_of, spelled_alike, words,
 };

@@ -1,17 +1,20 @@
 //! The answer of a command, from which both its JSON and the end of its text are made.
 
-mod fields;
-
 use std::path::Path;
 use std::time::Duration;
 
+use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use testimony_engine::{NodeSource, Plan, quoted, span};
 use testimony_report::{Report, RunOutcome};
 use testimony_sim::Simulator;
 
 use crate::shell::console::warnings::{Warning, WarningList};
-use fields::OrderedFields;
+
+/// The fields of a JSON object, detached from the data that they borrow. A run's answer outlives
+/// its report, and may pass to another process. A `serde_json::Value` would sort the keys.
+type OrderedFields = IndexMap<String, Box<RawValue>>;
 
 /// The least time that the next command gets, after one whose time was too short for any gain.
 const WITHIN_MIN: Duration = Duration::from_secs(600);
@@ -51,7 +54,7 @@ pub(crate) enum ShrinkEnding {
 /// The object that `--json` prints.
 #[derive(Serialize)]
 pub(crate) struct AnswerJson<'a> {
-    #[serde(flatten, serialize_with = "OrderedFields::serialize_as_map")]
+    #[serde(flatten)]
     fields: &'a OrderedFields,
     #[serde(flatten)]
     conclusion: ConclusionJson<'a>,
@@ -207,7 +210,7 @@ impl Answer {
     ) -> Self {
         Answer {
             outcome,
-            fields: OrderedFields::collect(fields).expect("the fields are an object"),
+            fields: serde_json::from_str(&json_line(&fields)).expect("the fields are an object"),
             what: None,
             warnings: WarningList::default(),
             next,

@@ -1,4 +1,5 @@
-//! Takes apart the names and the errors that people write, so that any spelling can be compared.
+//! Takes apart the names and the errors that people write, so that any spelling can be compared,
+//! and shortens texts for messages.
 
 /// The words of a name in small letters: `startTimeMs`, `start_time_ms` and `Start time (ms)` have
 /// the same.
@@ -47,4 +48,12 @@ pub fn first(word: &str) -> String {
     let word = word.trim().to_lowercase();
     let mut words = word.split([' ', '(']).filter(|word| *word != "http");
     words.next().unwrap_or_default().to_owned()
+}
+
+/// The first `most` characters of a text, followed by `mark` if it has more.
+pub fn shortened(text: &str, most: usize, mark: &str) -> String {
+    match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}{mark}", &text[..end]),
+        None => text.to_owned(),
+    }
 }

@@ -16,9 +16,6 @@ use testimony_core::{Place, Warning};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Part;
 
-#[doc(hidden)]
-pub use slips::is_within_edits;
-
 /// How a foreign file was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Account {

@@ -2,6 +2,7 @@
 
 use testimony_core::compact::Fate;
 use testimony_core::compact::transactions::{NONE, Step};
+use testimony_core::words::shortened;
 use testimony_core::{Transactions, Value, Verb};
 
 use crate::transactions::assessment::Dependency;
@@ -28,10 +29,7 @@ pub(super) fn transaction_name(transaction: u32) -> String {
 }
 
 fn short(text: &str) -> String {
-    match text.char_indices().nth(VALUE_MAX) {
-        Some((end, _)) => format!("{}...", &text[..end]),
-        None => text.to_owned(),
-    }
+    shortened(text, VALUE_MAX, "...")
 }
 
 pub(super) fn value(value: &Value) -> String {

@@ -11,6 +11,7 @@ use std::thread;
 use std::time::Duration;
 
 use testimony_engine::Plan;
+use testimony_history::words::shortened;
 use testimony_sim::{Activity, NodeActivity, Simulator};
 
 use super::ambient;
@@ -75,11 +76,8 @@ fn first_found(
         .stack_size(stack_bytes())
         .spawn(run)
         .ok()?;
-    let mut words: String = found.recv_timeout(TIMEOUT).ok()?;
-    if let Some((end, _)) = words.char_indices().nth(SHOWN_MAX) {
-        words.replace_range(end.., "…");
-    }
-    Some(words)
+    let words: String = found.recv_timeout(TIMEOUT).ok()?;
+    Some(shortened(&words, SHOWN_MAX, "…"))
 }
 
 fn end_run_with(sender: &Sender<String>, words: String) -> ! {

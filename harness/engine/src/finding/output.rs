@@ -313,10 +313,7 @@ pub fn printable(text: &str) -> String {
 
 /// At most `letters` of the text, printable.
 pub(super) fn shortened(text: &str, letters: usize) -> String {
-    match text.char_indices().nth(letters) {
-        Some((end, _)) => printable(&text[..end]) + "...",
-        None => printable(text),
-    }
+    printable(&testimony_core::words::shortened(text, letters, "..."))
 }
 
 #[cfg(test)]

@@ -9,6 +9,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
+use testimony_core::words::shortened;
 
 use super::Template;
 use super::template::{InAnswer, Vocabulary};
@@ -84,7 +85,7 @@ pub struct Heard {
 impl Heard {
     /// The beginning of the body, for a person.
     pub fn excerpt(&self) -> String {
-        shortened(self.body.trim())
+        shortened(self.body.trim(), 80, "…")
     }
 
     /// A response with this status and body. The body is parsed if it is JSON.
@@ -148,22 +149,13 @@ impl Place {
             Place::Pointer(pointer) => pointer,
             Place::Body => "body",
         };
-        format!("{what}{place}: {}", shortened(heard.body.trim()))
+        format!("{what}{place}: {}", heard.excerpt())
     }
 }
 
 /// The HTTP status that a recorded error has for its code, such as `status-503`.
 pub(crate) fn status_in(error: &str) -> Option<u16> {
     error.strip_prefix("status-")?.parse().ok()
-}
-
-/// The first 80 characters of a body, for an error message.
-fn shortened(body: &str) -> String {
-    const SHOWN: usize = 80;
-    match body.char_indices().nth(SHOWN) {
-        Some((end, _)) => format!("{}…", &body[..end]),
-        None => body.to_owned(),
-    }
 }
 
 /// Fills the placeholders of a JSON pointer, and escapes their values as RFC 6901 says. A pointer

@@ -27,49 +27,16 @@ pub enum SpanError {
     Backwards(String),
 }
 
-/// Units, longest name first where one ends with another. In nanoseconds.
-const UNITS: [(&str, u64); 6] = [
-    ("ns", 1),
-    ("us", 1_000),
-    ("ms", 1_000_000),
-    ("s", 1_000_000_000),
-    ("m", 60_000_000_000),
-    ("h", 3_600_000_000_000),
-];
-
-/// Reads `2.5s`, `150ms`, `2m`, `1h`, `10us`, `7ns`, or `0`. One number, one unit, no sign; at most
-/// nine decimals. No floating point is involved, so that what is written is what is read.
+/// Reads a span as the options of the command line do: `2.5s`, `150ms`, `2m`, `1h 30m`, or `0`. No
+/// floating point is involved, so that what is written is what is read.
 ///
 /// # Errors
 /// If the text is anything else, or longer than 64 bits of nanoseconds.
 pub fn parse(text: &str) -> Result<Duration, SpanError> {
-    parse_nanos(text.trim())
-        .map(Duration::from_nanos)
-        .ok_or_else(|| SpanError::NotASpan(text.to_owned()))
-}
-
-fn parse_nanos(text: &str) -> Option<u64> {
-    if text == "0" {
-        return Some(0);
+    match humantime::parse_duration(text.trim()) {
+        Ok(span) if u64::try_from(span.as_nanos()).is_ok() => Ok(span),
+        _ => Err(SpanError::NotASpan(text.to_owned())),
     }
-    let split = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-    let (number, unit) = text.split_at(split);
-    let (_, scale) = UNITS.iter().find(|(name, _)| *name == unit.trim_start())?;
-    let (whole, decimals) = number.split_once('.').unwrap_or((number, "0"));
-    let whole: u64 = whole.parse().ok()?;
-    whole
-        .checked_mul(*scale)?
-        .checked_add(fraction(decimals, *scale)?)
-}
-
-/// `decimals` after the point, in units of `scale`, rounded down.
-fn fraction(decimals: &str, scale: u64) -> Option<u64> {
-    if decimals.len() > 9 {
-        return None;
-    }
-    let parts: u64 = decimals.parse().ok()?;
-    let whole = 10_u128.pow(u32::try_from(decimals.len()).ok()?);
-    u64::try_from(u128::from(parts) * u128::from(scale) / whole).ok()
 }
 
 /// The shortest text that [`parse`] reads back as the same span: `2.5s`, `150ms`, `90s`.
@@ -194,6 +161,7 @@ mod tests {
             ("7ns", 7),
             ("0", 0),
             ("1.000000001s", 1_000_000_001),
+            ("1m 30s", 90_000_000_000),
             (" 3 s ", 3_000_000_000),
         ];
         for (text, nanos) in cases {
@@ -204,7 +172,7 @@ mod tests {
     #[test]
     fn refuses_what_is_no_span() {
         for text in [
-            "", "5", "s", "-1s", "1.s", ".5s", "1.2.3s", "1 day", "1s2", "1e3s", "٣s",
+            "", "5", "s", "-1s", "1.s", ".5s", "1.2.3s", "1s2", "1e3s", "٣s",
         ] {
             assert!(parse(text).is_err(), "{text}");
         }

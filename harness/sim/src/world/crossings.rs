@@ -1,6 +1,7 @@
 //! Adds to the story the messages that arrive after a restart or in a later term. Mistaking such a
 //! message for a fresh one is among the most frequent bugs.
 
+use testimony_core::words::shortened;
 use testimony_engine::{Happening, Nanos};
 
 use super::World;
@@ -76,9 +77,5 @@ struct EndpointChange {
 
 /// A message's debug text, cut off after [`SHOWN_MAX`] characters.
 fn abbreviated_contents(message: &Letter<'_>) -> String {
-    let mut contents = format!("{:?}", message.contents());
-    if let Some((end, _)) = contents.char_indices().nth(SHOWN_MAX) {
-        contents.replace_range(end.., "…");
-    }
-    contents
+    shortened(&format!("{:?}", message.contents()), SHOWN_MAX, "…")
 }

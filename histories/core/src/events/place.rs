@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::words::shortened;
+
 /// A line and a column, both counted from 1; a column counts bytes. Zeros mean that there was no
 /// file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -70,8 +72,5 @@ pub fn index32(index: usize) -> u32 {
 
 /// The beginning of a text, for a message.
 pub fn excerpt(text: &str) -> Box<str> {
-    match text.char_indices().nth(40) {
-        None => text.into(),
-        Some((end, _)) => format!("{}...", &text[..end]).into(),
-    }
+    shortened(text, 40, "...").into()
 }

@@ -3,6 +3,8 @@
 
 use std::sync::Arc;
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use testimony_core::{Event, Kind, Value};
 
 use super::roles::is_blank;
@@ -100,7 +102,7 @@ impl Shapes {
     /// The line of an answer that is a written string in Base64, unless any answer matches a write.
     pub(crate) fn encoded_answer(&self) -> Option<u32> {
         let texts = self.arguments.iter().filter_map(|argument| match argument {
-            Value::Str(text) if !text.is_empty() => Some(Value::str(&base64(text))),
+            Value::Str(text) if !text.is_empty() => Some(Value::str(&STANDARD.encode(&**text))),
             _ => None,
         });
         if self
@@ -360,22 +362,4 @@ pub(super) fn open(end: &mut Event, member: Option<&str>, absent: Option<&Value>
     if absent.is_some() && end.value.as_ref() == absent {
         end.value = Some(Value::Null);
     }
-}
-
-fn base64(text: &str) -> String {
-    const DIGITS: &[u8] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let groups = text.as_bytes().chunks(3).flat_map(|bytes| {
-        let bits = bytes
-            .iter()
-            .fold(0, |bits, byte| bits << 8 | usize::from(*byte))
-            << (8 * (3 - bytes.len()));
-        (0..4).map(move |at| {
-            if at > bytes.len() {
-                b'='
-            } else {
-                DIGITS[bits >> (18 - 6 * at) & 63]
-            }
-        })
-    });
-    groups.map(char::from).collect()
 }

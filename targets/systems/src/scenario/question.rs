@@ -1,6 +1,7 @@
 //! A call as the user's system sees it, and the shapes that its answer may have. Pure.
 
 use serde_json::Value as Json;
+use testimony_core::words::shortened;
 use testimony_core::{Answer, Call, Function, Model, Value};
 use testimony_engine::json::to_value;
 use testimony_engine::workload::steps::{self, Access, Step};
@@ -124,12 +125,7 @@ pub(crate) fn plain(value: &Value) -> String {
 
 /// The start of an answer's text, safe to print on a terminal.
 pub(crate) fn excerpt(text: &str) -> String {
-    let mut letters = text
-        .chars()
-        .map(|letter| if letter.is_control() { ' ' } else { letter });
-    let mut start: String = letters.by_ref().take(200).collect();
-    start.extend(letters.next().map(|_| '…'));
-    start
+    shortened(text, 200, "…").replace(char::is_control, " ")
 }
 
 /// Converts JSON to a value, and a string of digits to a number, since a store of texts returns

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use testimony_history::account::is_within_edits;
 use testimony_history::{Header, Value};
 
 use crate::files::reading::options::Reading;
@@ -64,8 +63,8 @@ pub(crate) fn correct(
 /// Whether a key is a known one with a slip of the keyboard, or with a word more, as in
 /// `total-amount` and `initialValue`.
 fn is_close(name: &str, known: &str) -> bool {
-    let letters = |text: &str| -> Vec<u8> {
-        let letters = text.bytes().filter(u8::is_ascii_alphanumeric);
+    let letters = |text: &str| -> String {
+        let letters = text.chars().filter(char::is_ascii_alphanumeric);
         letters.map(|letter| letter.to_ascii_lowercase()).collect()
     };
     let name = letters(name);
@@ -83,12 +82,11 @@ fn is_close(name: &str, known: &str) -> bool {
         "s",
     ];
     let rest = name
-        .strip_prefix(&known[..])
-        .or_else(|| name.strip_suffix(&known[..]));
-    let has_a_word_more =
-        rest.is_some_and(|rest| affixes.iter().any(|word| word.as_bytes() == rest));
+        .strip_prefix(&known)
+        .or_else(|| name.strip_suffix(&known));
+    let has_a_word_more = rest.is_some_and(|rest| affixes.contains(&rest));
     let is_cut_short = name.len() >= 4 && known.starts_with(&name);
     has_a_word_more
         || is_cut_short
-        || is_within_edits(&name, &known, 1 + usize::from(known.len() > 6))
+        || strsim::osa_distance(&name, &known) <= 1 + usize::from(known.len() > 6)
 }

@@ -3,6 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 
 use testimony_history::account::Account;
+use testimony_history::words::shortened;
 use testimony_history::{Place, ReadOptions, Warning, line_ending};
 
 use crate::files::source::Source;
@@ -49,11 +50,7 @@ pub(crate) fn written(source: &Source, options: &ReadOptions, place: Place) -> O
         return None;
     }
     let words: Vec<&str> = text[..end_of_record(&text)].split_whitespace().collect();
-    let record = words.join(" ");
-    Some(match record.char_indices().nth(SHOWN_CHARACTERS) {
-        Some((end, _)) => format!("{}...", &record[..end]),
-        None => record,
-    })
+    Some(shortened(&words.join(" "), SHOWN_CHARACTERS, "..."))
 }
 
 /// The length of the first record in `text`. A map ends at its closing brace, and any other record

@@ -1,6 +1,7 @@
 //! A counterexample on a page: what contradicts what, in words, as a drawing, as a table, as lines.
 
 use maud::{Html, html};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::formats::html::page::{legend, prose};
 use crate::plot::canvas::sheet::Sheet;
@@ -161,15 +162,19 @@ pub(super) fn lines(raw: &str) -> Html {
 
 /// Percent-encoded for a data URI.
 fn percent(raw: &str) -> String {
-    let mut out = String::with_capacity(raw.len() * 2);
-    for byte in raw.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-_.~:,[]{}".contains(&byte) {
-            out.push(char::from(byte));
-        } else {
-            out.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    out
+    // The punctuation of JSON stays, which keeps the page small.
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'.')
+        .remove(b'~')
+        .remove(b':')
+        .remove(b',')
+        .remove(b'[')
+        .remove(b']')
+        .remove(b'{')
+        .remove(b'}');
+    utf8_percent_encode(raw, ESCAPED).to_string()
 }
 
 #[cfg(test)]
