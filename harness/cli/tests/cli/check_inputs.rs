@@ -177,7 +177,7 @@ fn a_code_page_is_refused_with_its_line_until_an_option_or_a_reading_names_it() 
     for line in [
         "check h.csv",
         "check h.csv --print-reading",
-        "convert h.csv -",
+        "convert h.csv - --to jsonl",
     ] {
         typed(folder, line)
             .exits_with(2)
@@ -195,7 +195,7 @@ fn a_code_page_is_refused_with_its_line_until_an_option_or_a_reading_names_it() 
     typed(folder, "check h.csv --encoding latin1 --print-reading")
         .exits_with(0)
         .says(&["encoding = \"windows-1252\"", "0,read,café,5,6,true"]);
-    typed(folder, "convert h.csv - --encoding latin1")
+    typed(folder, "convert h.csv - --to jsonl --encoding latin1")
         .exits_with(0)
         .says(&["cafè"]);
     typed(folder, "check h.csv --encoding klingon")
