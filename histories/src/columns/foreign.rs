@@ -23,7 +23,7 @@ const BATCH: usize = 4096;
 
 type Source<'a> = Box<dyn Read + Send + 'a>;
 
-/// Parses a decoded file whose first bytes are in `buffer`, and whose other bytes come from `source`.
+/// Parses a decoded file whose first bytes are in `buffer`, and whose others come from `source`.
 /// `open` opens the file again if parsing has to start over.
 pub(super) fn read<'a>(
     mut buffer: Vec<u8>,

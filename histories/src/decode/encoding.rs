@@ -163,7 +163,7 @@ mod tests {
 
     use super::*;
 
-    /// The text of a file, which is the same whether it comes whole, byte by byte, or from a reader.
+    /// The text of a file, which is the same if it comes whole, byte by byte, or from a reader.
     fn text_of(bytes: &[u8], named: Option<&'static Encoding>) -> Vec<u8> {
         let whole = decode(bytes, named).into_owned();
 

@@ -216,7 +216,8 @@ proptest! {
 
     #[test]
     fn any_reading_is_obeyed_or_refused(entries in vec(entry(), 1..5)) {
-        let options = ReadOptions { reading: entries.into_iter().collect(), ..ReadOptions::default() };
+        let reading = entries.into_iter().collect();
+        let options = ReadOptions { reading, ..ReadOptions::default() };
         for text in FOREIGN {
             let open = || Ok(text.as_bytes());
             let whole = read(text.as_bytes(), &options);

@@ -47,6 +47,14 @@ impl Death {
     pub fn quote_stdout_in(folder: &Path) -> Option<String> {
         end_of("stdout", &last_lines(&folder.join("stdout"), 0).join("\n"))
     }
+
+    /// Whether the end of a node's `stderr` or `stdout` has these `words` in small letters.
+    pub fn is_said_in(folder: &Path, words: &str) -> bool {
+        ["stderr", "stdout"]
+            .into_iter()
+            .filter_map(|stream| tail_within(&folder.join(stream), 0, 2 * TAIL_BYTES).ok())
+            .any(|output| output.to_lowercase().contains(words))
+    }
 }
 
 /// Quotes the end of a node's standard error for a message.

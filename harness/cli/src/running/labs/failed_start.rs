@@ -3,8 +3,6 @@
 //! This happens after the run and outside of its lab, since a further read of a file would change a
 //! run of the virtual lab.
 
-use std::fs::File;
-use std::io::{self, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use testimony_engine::Plan;
@@ -16,8 +14,6 @@ use crate::shell::failure::stored::StoredFailure;
 
 /// The C library's text for `EADDRINUSE`, in lower case.
 const PORT_IS_TAKEN: &str = "address already in use";
-/// How many bytes at the end of a node's output are searched for the cause of its exit.
-const TAIL_BYTES: u64 = 4_000;
 
 /// Adds the end of the node's stdout, where many servers write their errors, and advice on a port
 /// that is taken. Any other failure stays as it is.
@@ -46,19 +42,7 @@ pub(crate) fn explain(failure: Failure, plan: &Plan, folder: &RunFolder) -> Fail
 }
 
 fn complains_of_taken_port(node_folder: &Path) -> bool {
-    ["stderr", "stdout"]
-        .into_iter()
-        .filter_map(|stream| read_tail(&node_folder.join(stream)).ok())
-        .any(|output| output.to_lowercase().contains(PORT_IS_TAKEN))
-}
-
-fn read_tail(path: &Path) -> io::Result<String> {
-    let mut file = File::open(path)?;
-    let start = file.metadata()?.len().saturating_sub(TAIL_BYTES);
-    file.seek(SeekFrom::Start(start))?;
-    let mut bytes = Vec::new();
-    file.take(TAIL_BYTES).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Death::is_said_in(node_folder, PORT_IS_TAKEN)
 }
 
 #[cfg(test)]
