@@ -7,8 +7,8 @@ use testimony_checker::{
     Budget, Judgement, Reason, Verdict, check_recorded, decide_compact, oracle, verify_recorded,
 };
 use testimony_history::{
-    CompactHistory, Entry, FailedCas, Format, Keyed, Model, Place,
-    ReadOptions, RecordedHistory, Recording, Value, read, read_compact, write,
+    CompactHistory, Entry, FailedCas, Format, Keyed, Model, Place, ReadOptions, RecordedHistory,
+    Recording, Value, read, read_compact, write,
 };
 
 /// Reads bytes in one format with every option, pairs the events for every model, and writes them
@@ -24,7 +24,7 @@ pub fn reads(format: Option<Format>, bytes: &[u8]) {
             keyed,
             failed_cas,
             sort_by_time,
-..ReadOptions::default()
+            ..ReadOptions::default()
         };
         match read(bytes, &options) {
             Err(error) => has_a_place(error.place),
@@ -93,7 +93,7 @@ pub fn reads_into_columns(bytes: &[u8]) {
                 model: Some(model),
                 threads,
                 block,
-..read_options.clone()
+                ..read_options.clone()
             };
             let columns = read_compact(|| Ok(bytes), &options);
             match (&expected, columns) {
@@ -122,7 +122,7 @@ pub fn reads_by_a_reading(mut bytes: &[u8]) {
     }
     let [whole, in_parts] = [(1, 1 << 20), (3, 32)].map(|(threads, block)| {
         let options = ReadOptions {
-reading: entries.iter().cloned().collect(),
+            reading: entries.iter().cloned().collect(),
             threads,
             block,
             ..ReadOptions::default()
