@@ -34,4 +34,3 @@ pub use link::{Links, NoSuchLink, Traffic};
 pub use os::process::{Entrance, Launcher, ProcessorLoad, is_linux, sees_processes};
 pub use recording::secrets::{holds_secret, remove_secrets};
 pub use run::{Ended, LabOptions, Progress};
-pub use testimony_engine::quoted;

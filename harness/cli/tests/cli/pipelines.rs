@@ -273,7 +273,7 @@ fn the_evidence_has_a_pack_of_each_red_run_and_of_no_other() {
 fn neither_pipeline_uploads_a_private_file_or_a_value_of_its_environment() {
     let mut github = Github::new();
     let mut gitlab = Gitlab::new();
-    let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
+    let real = testimony_engine::quoted(env!("CARGO_BIN_EXE_testimony"));
     let exported = ENVIRONMENT.map(|(name, value)| format!("export {name}='{value}'\n"));
     let script = format!("#!/bin/sh\n{}exec {real} \"$@\"\n", exported.concat());
     for place in [&github.place, &gitlab.place] {

@@ -116,7 +116,7 @@ impl Workplace {
 
     /// Has the pipeline build the real program.
     pub(crate) fn use_real_program(&self) {
-        let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
+        let real = testimony_engine::quoted(env!("CARGO_BIN_EXE_testimony"));
         self.write(
             "programs/testimony",
             &format!("#!/bin/sh\nexec {real} \"$@\"\n"),
@@ -126,7 +126,7 @@ impl Workplace {
     /// Like `use_real_program`, but a hunt ends after three seeds, and not when its time is up.
     #[cfg(slow_tests)]
     pub(crate) fn use_real_program_for_three_seeds(&self) {
-        let real = testimony_lab::quoted(env!("CARGO_BIN_EXE_testimony"));
+        let real = testimony_engine::quoted(env!("CARGO_BIN_EXE_testimony"));
         let script = r#"#!/bin/sh
 for word; do
   shift
