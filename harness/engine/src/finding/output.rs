@@ -40,6 +40,9 @@ const PANICS: [&str; 15] = [
     "by signal: 11",
 ];
 
+/// The messages of Go and Java that count only at the start of a line.
+const PANIC_STARTS: [&str; 3] = ["panic: ", "fatal error: ", "Exception in thread "];
+
 /// One of a node's two output files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
@@ -178,10 +181,18 @@ pub(super) fn is_unfinished(panic: &[String]) -> bool {
     matches!(panic, [place] if place.ends_with(':'))
 }
 
-/// Whether a line reports a panic or a failed assertion.
+/// Regular expressions that match every line for which [`is_panic`] holds.
+pub(super) fn panic_patterns() -> Vec<String> {
+    let mut patterns = Vec::from(PANIC_STARTS.map(|start| format!("^{}", regex::escape(start))));
+    patterns.push(r"Assertion `.*failed\.".to_owned());
+    patterns.extend(PANICS.map(regex::escape));
+    patterns
+}
+
+/// Whether a line reports a panic or a failed assertion. A simulation calls this, so it uses no
+/// regular expression: the first use of one would shift the seeds of the nodes' hash maps.
 pub(super) fn is_panic(line: &str) -> bool {
-    is_fatal(line)
-        || line.starts_with("Exception in thread ")
+    PANIC_STARTS.iter().any(|start| line.starts_with(start))
         || (line.contains("Assertion `") && line.ends_with("failed."))
         || PANICS.iter().any(|words| line.contains(words))
 }

@@ -158,8 +158,12 @@ impl Destination {
             None => plain.extend(piece),
         }
         let mut redacted = Vec::new();
-        self.redaction
-            .feed(secrets, &plain, piece.is_empty(), &mut redacted);
+        if secrets.is_empty() {
+            redacted = plain;
+        } else {
+            self.redaction
+                .feed(secrets, &plain, piece.is_empty(), &mut redacted);
+        }
         // Ignore a failed write, so that a full disk does not block the program. Writing the
         // history will report the error.
         let _ = self.file.write_all(&redacted);
