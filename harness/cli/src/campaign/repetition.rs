@@ -549,8 +549,8 @@ mod tests {
 
     /// Whether a repetition with this goal stops after these results.
     fn ends_repetition(results: &Results, goal: Goal) -> bool {
-        let draft = Scenario::from_toml("seed = 1").unwrap();
-        let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+        let scenario = Scenario::from_toml("seed = 1").unwrap();
+        let plan = Plan::resolve(scenario, &testimony_systems::bundled::raft::info()).unwrap();
         let repetition = Repetition {
             plan: &plan,
             finding: None,

@@ -242,10 +242,10 @@ mod tests {
         }
     }
 
-    fn own_info(draft: &Scenario) -> TargetInfo {
+    fn own_info(scenario: &Scenario) -> TargetInfo {
         scenario::info_in(
-            draft.system.as_ref().unwrap(),
-            draft.external.as_ref(),
+            scenario.system.as_ref().unwrap(),
+            scenario.external.as_ref(),
             None,
         )
     }

@@ -96,7 +96,7 @@ fn rate(arguments: &MaelstromTest) -> u32 {
 fn draft(arguments: &MaelstromTest) -> Result<Scenario, Failure> {
     let numbers = node_numbers(arguments);
     let nodes = numbers.end - numbers.start;
-    let mut draft = Scenario {
+    let mut scenario = Scenario {
         program: Some(node_command(arguments)?),
         lab: maelstrom::info().labs.pop(),
         nodes: Some(nodes),
@@ -115,12 +115,12 @@ fn draft(arguments: &MaelstromTest) -> Result<Scenario, Failure> {
     };
 
     let has_transactions = arguments.workload.is_transactional();
-    draft.keys.require_availability = arguments.availability;
-    draft.keys.max_txn_length = has_transactions.then_some(arguments.max_txn_length);
+    scenario.keys.require_availability = arguments.availability;
+    scenario.keys.max_txn_length = has_transactions.then_some(arguments.max_txn_length);
     if has_transactions {
-        draft.level = arguments.consistency_models.map(|level| level.to_string());
+        scenario.level = arguments.consistency_models.map(|level| level.to_string());
     }
-    Ok(draft)
+    Ok(scenario)
 }
 
 /// The command that starts a node: the absolute path of `--bin`, and its arguments.

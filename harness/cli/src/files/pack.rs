@@ -325,8 +325,8 @@ mod tests {
             fs::write(run.join(name), name).unwrap();
         }
         let info = testimony_systems::targets().remove(0);
-        let draft = Scenario::from_toml("seed = 1").unwrap();
-        let plan = Plan::resolve(draft, &info).unwrap();
+        let scenario = Scenario::from_toml("seed = 1").unwrap();
+        let plan = Plan::resolve(scenario, &info).unwrap();
         fs::write(run.join("plan.toml"), plan.to_toml()).unwrap();
         std::os::unix::fs::symlink(".env", run.join("project/link")).unwrap();
         let key = format!("-----BEGIN PRIVATE KEY-----\n{}", "MadeUp00".repeat(8));

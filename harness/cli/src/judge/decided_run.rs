@@ -469,7 +469,7 @@ impl DecidedRun {
         };
         let verdict = self.answer_for(path).to_line();
         console::warn_on_error(folder.write("verdict.json", verdict.as_bytes()));
-        let page = report.to_html_with(&self.judged.explore(None));
+        let page = report.to_html(&self.judged.explore(None));
         self.has_page = console::warn_on_error(folder.write(PAGE, page.as_bytes()));
     }
 }

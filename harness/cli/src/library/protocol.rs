@@ -131,12 +131,12 @@ impl Protocol {
     }
 
     /// Finds out whether the protocol works without a leader, from the role in which a node starts.
-    fn is_leaderless(self, draft: &Scenario) -> bool {
-        let node_count = draft.nodes.unwrap_or(3).clamp(1, 99);
+    fn is_leaderless(self, scenario: &Scenario) -> bool {
+        let node_count = scenario.nodes.unwrap_or(3).clamp(1, 99);
         let nodes = (1..=node_count).map(|number| NodeId(number.into()));
         let setup = Setup {
-            mode: draft.mode.clone(),
-            settings: draft.settings.clone(),
+            mode: scenario.mode.clone(),
+            settings: scenario.settings.clone(),
             ..Setup::new(NodeId(1), nodes.collect())
         };
 

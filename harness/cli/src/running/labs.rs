@@ -26,22 +26,22 @@ pub(crate) enum Launch {
     InBox(Session),
 }
 
-/// Prepares a run in the environment (lab) that `spec` names, such as local processes or Docker
+/// Prepares a run in the environment (lab) that `plan` names, such as local processes or Docker
 /// Compose. `target` builds the system under test if the lab needs it. Nothing is started yet.
 pub(crate) fn launch(
-    spec: &Plan,
+    plan: &Plan,
     target: impl Fn(&Plan) -> Result<Arc<dyn Target>, Failure>,
 ) -> Result<Launch, Failure> {
-    let Some(lab) = LabKind::from_name(&spec.lab) else {
-        return Err(unknown_lab(&spec.lab));
+    let Some(lab) = LabKind::from_name(&plan.lab) else {
+        return Err(unknown_lab(&plan.lab));
     };
     Ok(match lab {
-        LabKind::Process => Launch::Direct(local_session(Threads::One, target(spec)?)),
-        LabKind::Netns => Launch::Direct(local_session(Threads::Many, target(spec)?)),
-        LabKind::Virtual => Launch::InBox(local_session(Threads::One, target(spec)?)),
-        LabKind::External => Launch::Direct(external_session(target(spec)?)),
-        LabKind::Maelstrom => Launch::Direct(maelstrom_session(spec)?),
-        LabKind::Compose => Launch::Direct(compose_session(spec, target(spec)?)?),
+        LabKind::Process => Launch::Direct(local_session(Threads::One, target(plan)?)),
+        LabKind::Netns => Launch::Direct(local_session(Threads::Many, target(plan)?)),
+        LabKind::Virtual => Launch::InBox(local_session(Threads::One, target(plan)?)),
+        LabKind::External => Launch::Direct(external_session(target(plan)?)),
+        LabKind::Maelstrom => Launch::Direct(maelstrom_session(plan)?),
+        LabKind::Compose => Launch::Direct(compose_session(plan, target(plan)?)?),
         LabKind::Sim => return Err(Failure::usage(anyhow!("the simulator starts no programs"))),
     })
 }
@@ -61,14 +61,14 @@ fn external_session(target: Arc<dyn Target>) -> Session {
 }
 
 /// The session for nodes that speak Maelstrom's protocol.
-fn maelstrom_session(spec: &Plan) -> Result<Session, Failure> {
-    maelstrom::check_settings(spec).map_err(|why| Failure::usage(anyhow!(why)))?;
+fn maelstrom_session(plan: &Plan) -> Result<Session, Failure> {
+    maelstrom::check_settings(plan).map_err(|why| Failure::usage(anyhow!(why)))?;
     Ok(Session::new(Threads::Many, maelstrom::run))
 }
 
 /// The session for the containers of a Compose file.
-fn compose_session(spec: &Plan, target: Arc<dyn Target>) -> Result<Session, Failure> {
-    let file = ResolvedFile::of(spec)?;
+fn compose_session(plan: &Plan, target: Arc<dyn Target>) -> Result<Session, Failure> {
+    let file = ResolvedFile::of(plan)?;
 
     // All runs of a command use the same Compose file, so its notes are printed once.
     static TOLD: Once = Once::new();
@@ -100,12 +100,12 @@ impl Launch {
     /// real time early, unless it is to go on `to_the_end`.
     pub(crate) fn run_here(
         self,
-        spec: &Plan,
+        plan: &Plan,
         folder: &RunFolder,
         to_the_end: bool,
     ) -> Result<RunEnd, Failure> {
         let (Launch::Direct(session) | Launch::InBox(session)) = self;
-        session::run(spec, session, folder.path(), to_the_end)
+        session::run(plan, session, folder.path(), to_the_end)
     }
 }
 

@@ -116,19 +116,19 @@ pub(crate) enum Draws {
     OfHunt,
 }
 
-/// Keeps the faults that this machine cannot inject out of a draft's draws. A stored plan lists its
+/// Keeps the faults that this machine cannot inject out of a scenario's draws. A stored plan lists its
 /// faults, and stays as it is.
 ///
 /// # Errors
-/// If the draft, or its planted bug, asks for such a fault by name.
-pub(crate) fn fit(draft: &mut Scenario, info: &TargetInfo, draws: Draws) -> Result<(), Failure> {
-    let lab = LabKind::of(info.lab_for(draft).unwrap_or_default());
-    if let Some(listed) = &draft.injections {
+/// If the scenario, or its planted bug, asks for such a fault by name.
+pub(crate) fn fit(scenario: &mut Scenario, info: &TargetInfo, draws: Draws) -> Result<(), Failure> {
+    let lab = LabKind::of(info.lab_for(scenario).unwrap_or_default());
+    if let Some(listed) = &scenario.injections {
         return refuse(lab, listed.iter().map(|injection| injection.kind));
     }
 
-    let bug = draft.bug.as_deref().and_then(|name| info.bug(name));
-    let nemesis = match (&draft.nemesis, bug) {
+    let bug = scenario.bug.as_deref().and_then(|name| info.bug(name));
+    let nemesis = match (&scenario.nemesis, bug) {
         (Some(chosen), _) => chosen.clone(),
         (None, Some(bug)) if draws == Draws::OfRun => bug.profile.nemesis.clone(),
         (None, _) => Default::default(),
@@ -144,7 +144,7 @@ pub(crate) fn fit(draft: &mut Scenario, info: &TargetInfo, draws: Draws) -> Resu
     if nemesis.kinds.is_none() || draws == Draws::OfHunt {
         left_out.extend(FaultKind::known().filter(|kind| why_not(lab, *kind).is_some()));
     }
-    draft.keys.left_out = left_out;
+    scenario.keys.left_out = left_out;
     Ok(())
 }
 

@@ -49,15 +49,15 @@ pub(crate) fn resolved(
     })
 }
 
-/// Refuses a command that could never have a fault, unless its `draft` asks for none. `plan` is any
+/// Refuses a command that could never have a fault, unless its `scenario` asks for none. `plan` is any
 /// of its plans.
 pub(crate) fn require_faults(
-    draft: &Scenario,
+    scenario: &Scenario,
     plan: &Plan,
     info: &TargetInfo,
 ) -> Result<(), Failure> {
-    let is_waived =
-        draft.injections.is_some() || draft.nemesis.as_ref().is_some_and(NemesisDraft::is_none);
+    let is_waived = scenario.injections.is_some()
+        || scenario.nemesis.as_ref().is_some_and(NemesisDraft::is_none);
     if is_waived || !info.faults.is_empty() || plan.fault_kinds().next().is_some() {
         return Ok(());
     }
@@ -121,9 +121,9 @@ fn warn_of_ignored_environment(plan: &Plan, overridden_names: &[&str]) {
 }
 
 /// Warns of the scenario's keys that this plan's lab or workload ignores.
-pub(crate) fn warn_of_unused_keys(plan: &Plan, draft: &Scenario) {
+pub(crate) fn warn_of_unused_keys(plan: &Plan, scenario: &Scenario) {
     let unused = [
-        plan.keys_of_other_labs(draft),
+        plan.keys_of_other_labs(scenario),
         plan.keys_of_other_workloads(),
     ];
     for sentence in unused.concat() {

@@ -75,14 +75,14 @@ impl<'a> Runner<'a> {
         plan: &Plan,
         earlier: Option<&RunFolder>,
     ) -> Result<DecidedRun, Failure> {
-        let mut spec = plan.clone();
+        let mut plan = plan.clone();
         if let Some(limit) = self.require_recovery {
-            spec.keys.require_recovery = Some(limit);
+            plan.keys.require_recovery = Some(limit);
         }
-        let secrets = secrets::settle(&mut spec)?;
+        let secrets = secrets::settle(&mut plan)?;
         #[cfg(feature = "cli")]
-        if !spec.lab_kind().is_simulated() {
-            return real::perform(self, spec, &secrets, earlier);
+        if !plan.lab_kind().is_simulated() {
+            return real::perform(self, plan, &secrets, earlier);
         }
 
         let mut simulator = self.simulator;
@@ -90,20 +90,20 @@ impl<'a> Runner<'a> {
             interrupts::listen(OnSecondInterrupt::Count);
             simulator = simulator.interrupted_by(|| interrupts::count() > 0);
         }
-        self.record(&spec, |runner, folder| {
-            runner.judge(folder, simulation::perform(simulator, &spec, folder)?)
+        self.record(&plan, |runner, folder| {
+            runner.judge(folder, simulation::perform(simulator, &plan, folder)?)
         })
     }
 
     /// Gives a run its folder, and writes its report there.
     fn record(
         &mut self,
-        spec: &Plan,
+        plan: &Plan,
         perform: impl FnOnce(&Self, &RunFolder) -> Result<DecidedRun, Failure>,
     ) -> Result<DecidedRun, Failure> {
-        let (folder, _hold) = self.runs.begin(spec)?;
+        let (folder, _hold) = self.runs.begin(plan)?;
         if self.announces {
-            announce(spec, &folder);
+            announce(plan, &folder);
         }
         let mut decided = perform(self, &folder);
         match &mut decided {

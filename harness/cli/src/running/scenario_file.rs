@@ -50,9 +50,9 @@ pub(crate) fn require_system(draft: &Scenario) -> Result<(), Failure> {
     ))
 }
 
-/// Whether the draft's lab runs the program after `--`, and so needs no target.
-pub(crate) fn runs_a_program(draft: &Scenario) -> bool {
-    let lab = draft.lab.as_deref().map(LabKind::of);
+/// Whether the scenario's lab runs the program after `--`, and so needs no target.
+pub(crate) fn runs_a_program(scenario: &Scenario) -> bool {
+    let lab = scenario.lab.as_deref().map(LabKind::of);
     lab.is_some_and(|lab| lab.row().nodes == NodeSource::Stdio)
 }
 
@@ -169,7 +169,7 @@ fn wrong_command_error(path: &Path) -> Option<anyhow::Error> {
 
 /// Adapts a simulated plan to a real lab: removes what only a simulation can do, and warns that the
 /// timing will differ.
-fn for_real_lab(mut draft: Scenario, lab: &str) -> Scenario {
+fn for_real_lab(mut scenario: Scenario, lab: &str) -> Scenario {
     console::warn(
         "this plan was made for the simulated lab; real messages, disks and clocks have other \
          timings, so the result may differ",
@@ -180,9 +180,9 @@ fn for_real_lab(mut draft: Scenario, lab: &str) -> Scenario {
     only_possible(draft, lab, "only a simulation can do that")
 }
 
-/// The draft without the listed injections that the lab cannot do. It says which, and why.
-fn only_possible(mut draft: Scenario, lab: &str, why: &str) -> Scenario {
-    if let Some(injections) = &mut draft.injections {
+/// The scenario without the listed injections that the lab cannot do. It says which, and why.
+fn only_possible(mut scenario: Scenario, lab: &str, why: &str) -> Scenario {
+    if let Some(injections) = &mut scenario.injections {
         let (kept, left): (Vec<_>, Vec<_>) = std::mem::take(injections)
             .into_iter()
             .partition(|injection| injection.kind.is_possible_in(lab));
@@ -194,5 +194,5 @@ fn only_possible(mut draft: Scenario, lab: &str, why: &str) -> Scenario {
             ));
         }
     }
-    draft
+    scenario
 }

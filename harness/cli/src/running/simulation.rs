@@ -114,14 +114,14 @@ mod tests {
     use crate::judge::decided_run::DecidedRun;
 
     fn judged(out: &std::path::Path, bug: Option<&str>) -> DecidedRun {
-        let draft = Scenario {
+        let scenario = Scenario {
             seed: Some(1),
             lab: Some("sim".to_owned()),
             time: Some(Duration::from_secs(5)),
             bug: bug.map(str::to_owned),
             ..Scenario::default()
         };
-        let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+        let plan = Plan::resolve(scenario, &testimony_systems::bundled::raft::info()).unwrap();
         let folder = RunFolder::make(out, &plan).unwrap();
         let end = perform(Simulator::BUNDLED, &plan, &folder).unwrap();
         folder.close(&end).unwrap();
@@ -129,7 +129,7 @@ mod tests {
     }
 
     fn files(report: &Report<'_>) -> [String; 2] {
-        [report.to_json(), report.to_html()]
+        [report.to_json(), report.to_html(&Default::default())]
     }
 
     #[test]
@@ -150,14 +150,14 @@ mod tests {
         let simulator =
             Simulator::BUNDLED.interrupted_by(|| POLLS_LEFT.fetch_sub(1, Ordering::Relaxed) == 0);
         for seed in prerequisites::seeds(8) {
-            let draft = Scenario {
+            let scenario = Scenario {
                 seed: Some(seed),
                 lab: Some("sim".to_owned()),
                 rate: Some(20),
                 time: Some(Duration::from_secs(60)),
                 ..Scenario::default()
             };
-            let plan = Plan::resolve(draft, &testimony_systems::bundled::raft::info()).unwrap();
+            let plan = Plan::resolve(scenario, &testimony_systems::bundled::raft::info()).unwrap();
             POLLS_LEFT.store(seed * 13 % 200, Ordering::Relaxed);
             let run = simulator.run(&plan, SimOptions::default()).unwrap();
             assert!(run.summary.interrupted, "seed {seed}");

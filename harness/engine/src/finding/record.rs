@@ -324,14 +324,6 @@ impl Finding {
         self
     }
 
-    /// The same finding with a milder severity, and a reason for which there is no [`Excuse`].
-    #[must_use]
-    pub fn excused(mut self, severity: Severity, why: &str) -> Self {
-        self.severity = self.severity.max(severity);
-        self.text = format!("{} {why}", self.text);
-        self
-    }
-
     /// Whether the finding makes its run a violation.
     pub fn is_violation(&self) -> bool {
         self.severity == Severity::Violation

@@ -35,11 +35,11 @@ pub(crate) struct Repetition {
 
 impl Repetition {
     /// What the plan records about a run in the virtual lab; `None` in other labs.
-    pub(crate) fn of(spec: &Plan) -> Option<Self> {
-        if !spec.lab_kind().row().has_interleavings {
+    pub(crate) fn of(plan: &Plan) -> Option<Self> {
+        if !plan.lab_kind().row().has_interleavings {
             return None;
         }
-        let virtual_lab = &spec.virtual_lab;
+        let virtual_lab = &plan.virtual_lab;
         let fingerprint: Fingerprint = virtual_lab.ran.clone().unwrap_or_default();
         Some(Repetition {
             interleaving: virtual_lab.interleaving,
@@ -54,7 +54,7 @@ impl Repetition {
                 UNEXPLORED_WITH_BREAKPOINTS
             },
             repeated: fingerprint.repeated,
-            has_drawn_breakpoints: !virtual_lab.breakpoints().is_empty() && !spec.keys.shrunk,
+            has_drawn_breakpoints: !virtual_lab.breakpoints().is_empty() && !plan.keys.shrunk,
         })
     }
 

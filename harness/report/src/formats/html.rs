@@ -27,13 +27,9 @@ use crate::words::{advice, phrase};
 use page::{Banner, command, prose, section, tiles};
 
 impl Report<'_> {
-    /// The page without an explorer. Its size does not grow with the number of operations.
-    pub fn to_html(&self) -> String {
-        self.to_html_with(&Exploration::default())
-    }
-
-    /// The page with an explorer of these operations.
-    pub fn to_html_with(&self, exploration: &Exploration) -> String {
+    /// The page. With an empty `exploration` it has no explorer, and its size does not grow with
+    /// the number of operations.
+    pub fn to_html(&self, exploration: &Exploration) -> String {
         let explorer = explorer::section(self, exploration);
         let content = match &self.run {
             Some(run) => run::sections(self, run, &explorer),

@@ -102,7 +102,7 @@ fn what_was_not_examined_is_said_everywhere() {
         text.contains("how bad    Not examined: the model <queue> has no such thing."),
         "{text}"
     );
-    let page = report.to_html();
+    let page = report.to_html(&Default::default());
     assert!(page.contains("Not examined: the model &lt;queue&gt; has no such thing."));
     let json: serde_json::Value = serde_json::from_str(&report.to_json()).unwrap();
     assert_eq!(
@@ -305,7 +305,9 @@ fn an_interrupted_run_is_no_pass_and_not_said_to_be_untested() {
         report.to_text(Layout::new(false))
     });
     insta::assert_snapshot!(said);
-    let page = with_report(Some(&pass), broken, end_early, |report| report.to_html());
+    let page = with_report(Some(&pass), broken, end_early, |report| {
+        report.to_html(&Default::default())
+    });
     let together =
         "Injections 8 (isolate-leader), 9 (flapping) were skipped: the run was ended early.";
     assert!(page.contains(together) && said.contains(together.trim_end_matches('.')));
@@ -317,7 +319,7 @@ fn no_report_mentions_leaders_where_no_node_says_whether_it_leads() {
         let mut unknown = report.clone();
         unknown.run.as_mut().expect("it is a run").status = &[];
         let says = |report: &Report<'_>| {
-            let said = report.to_text(Layout::new(false)) + &report.to_html();
+            let said = report.to_text(Layout::new(false)) + &report.to_html(&Default::default());
             said.contains("of the leader") || said.contains("Leader and term")
         };
         (says(report), says(&unknown))

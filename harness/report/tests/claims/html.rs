@@ -50,7 +50,7 @@ fn page_of(shape: &Shape, judgement: Option<&Judgement>, outcome: RunOutcome) ->
     let summary = summary(shape, &sample);
     let report = report(&sample, &plan, &summary, judgement);
     assert_eq!(report.outcome(), outcome);
-    report.to_html()
+    report.to_html(&Default::default())
 }
 
 fn stale_read(value: &Value) -> Judgement {
@@ -152,7 +152,7 @@ fn a_checked_file_has_a_page() {
     report.completed = 2;
     report.detail.to_mut().examination = Some(Ok(examination));
     report.command = "testimony check recorded/history.jsonl".to_owned();
-    let page = report.to_html();
+    let page = report.to_html(&Default::default());
     keep("check", &page);
     for words in ["were stale", "monotonic reads", "class=\"stale\""] {
         assert!(page.contains(words), "{words}");
@@ -188,7 +188,7 @@ fn text_of_any_kind_stays_text() {
     report.name = hostile.to_owned();
     report.command = hostile.to_owned();
     report.detail.to_mut().examination = Some(Ok(examination));
-    let page = report.to_html();
+    let page = report.to_html(&Default::default());
     keep("hostile", &page);
     assert_self_contained("hostile", &page);
     assert!(!page.contains('\u{1b}') && !page.contains('\u{202e}'));
@@ -208,7 +208,7 @@ fn a_stale_read_in_a_long_run_is_found_and_drawn() {
     let plan = plan(&shape, &sample);
     let summary = summary(&shape, &sample);
     let report = report(&sample, &plan, &summary, Some(&judgement));
-    let page = report.to_html();
+    let page = report.to_html(&Default::default());
     keep("found", &page);
     assert_self_contained("found", &page);
     assert!(
@@ -246,7 +246,7 @@ fn many_operations_of_many_processes_are_drawn() {
     found.explanation.cycle = None;
     let plan = plan(&shape, &sample);
     let summary = summary(&shape, &sample);
-    let page = report(&sample, &plan, &summary, Some(&crowd)).to_html();
+    let page = report(&sample, &plan, &summary, Some(&crowd)).to_html(&Default::default());
     keep("crowd", &page);
     assert_self_contained("crowd", &page);
     assert!(page.contains("Not shown, to save space"));
@@ -282,7 +282,7 @@ fn odd_times_do_no_harm() {
         let plan = plan(&SHAPE, &sample);
         let summary = summary(&SHAPE, &sample);
         let report = report(&sample, &plan, &summary, Some(&judgement));
-        let page = report.to_html();
+        let page = report.to_html(&Default::default());
         assert_self_contained("odd", &page);
         assert!(!page.contains("NaN") && !page.contains("inf\""));
         assert!(report.to_text(Layout::new(false)).contains("read k17 → 1"));

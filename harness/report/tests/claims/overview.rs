@@ -145,7 +145,7 @@ fn reports_with_status(
     run.logs = &logs;
     let texts = [
         report.to_text(Layout::new(false)),
-        report.to_html(),
+        report.to_html(&Default::default()),
         report.to_markdown(),
     ];
     let object = serde_json::from_str(&report.to_json());
@@ -401,7 +401,8 @@ fn a_declared_fault_that_ends_the_leader_is_counted_and_told() {
         let time = Nanos::from_millis(millis);
         Finding::new(FindingKind::Crash, time, vec!["n3".into()], text.to_owned())
     };
-    let expected = crash(2_010, "n3 ended.").excused(Severity::Warning, "That is no crash.");
+    let mut expected = crash(2_010, "n3 ended. That is no crash.");
+    expected.severity = Severity::Warning;
     let run = report.run.as_mut().expect("it is a run");
     run.exits = &exits;
     run.findings = vec![crash(2_600, "The log is torn."), expected];
@@ -418,7 +419,7 @@ fn a_declared_fault_that_ends_the_leader_is_counted_and_told() {
     assert_eq!(steps, told);
     for text in [
         report.to_text(Layout::new(false)),
-        report.to_html(),
+        report.to_html(&Default::default()),
         report.to_markdown(),
     ] {
         assert!(text.contains("1 fault hit the leader; 1 restart"), "{text}");

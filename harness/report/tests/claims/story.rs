@@ -145,14 +145,14 @@ fn the_story_is_told_in_sentences() {
 
 #[test]
 fn the_drawing_has_a_row_for_everybody_and_an_arrow_for_every_message() {
-    let page = with_story(&stale_read(), |report| report.to_html());
+    let page = with_story(&stale_read(), |report| report.to_html(&Default::default()));
     insta::assert_snapshot!(drawing(&page));
     assert!(page.contains("Every message of that time is drawn."));
 }
 
 #[test]
 fn a_run_without_a_story_has_neither() {
-    let page = with_story(&[], |report| report.to_html());
+    let page = with_story(&[], |report| report.to_html(&Default::default()));
     assert!(!page.contains("What happened"));
 }
 
@@ -185,7 +185,7 @@ fn names_and_values_are_escaped() {
             },
         ),
     ];
-    let page = with_story(&moments, |report| report.to_html());
+    let page = with_story(&moments, |report| report.to_html(&Default::default()));
     assert!(page.contains("alert(1)") && !page.contains("<script"));
 }
 
@@ -200,7 +200,7 @@ fn of_many_messages_heartbeats_are_left_out_first_and_counted() {
         }
     }
     moments.push(ended(5_000, "p0", "read \"x\"", "ok 1"));
-    let page = with_story(&moments, |report| report.to_html());
+    let page = with_story(&moments, |report| report.to_html(&Default::default()));
     assert!(
         page.contains("These messages are not drawn: 160 of kind heartbeat."),
         "{page}"

@@ -178,11 +178,13 @@ impl<'a> SeedPlanner<'a> {
 }
 
 /// Whether the seed draws only faults that are too long for the run, or too large for its cluster.
-fn lacks_room_for_faults(draft: &Scenario, seed: u64) -> bool {
-    let Ok(info) = info(draft) else { return false };
+fn lacks_room_for_faults(scenario: &Scenario, seed: u64) -> bool {
+    let Ok(info) = info(scenario) else {
+        return false;
+    };
     let seeded = Scenario {
         seed: Some(seed),
-        ..draft.clone()
+        ..scenario.clone()
     };
     matches!(
         Plan::resolve(seeded, &info),
@@ -190,10 +192,10 @@ fn lacks_room_for_faults(draft: &Scenario, seed: u64) -> bool {
     )
 }
 
-/// Adapts a copy of `draft` to what this machine supports.
-fn fit_to_this_machine(draft: &Scenario) -> Result<Scenario, Failure> {
-    let mut fitted = draft.clone();
-    machine::fit(&mut fitted, &info(draft)?, Draws::OfRun)?;
+/// Adapts a copy of `scenario` to what this machine supports.
+fn fit_to_this_machine(scenario: &Scenario) -> Result<Scenario, Failure> {
+    let mut fitted = scenario.clone();
+    machine::fit(&mut fitted, &info(scenario)?, Draws::OfRun)?;
     Ok(fitted)
 }
 
@@ -240,12 +242,12 @@ fn count_and_show(run: RunResult, sweep: &mut Sweep, output: &mut Output) {
 /// Tells the user what the passing runs have left untested.
 fn warn_of_coverage_gaps(
     arguments: &RunArguments,
-    draft: &Scenario,
+    scenario: &Scenario,
     first_plan: &Plan,
     results: &Results,
 ) {
     if results.runs() > 1 {
-        tell_untried(draft, first_plan, &results.activity().faults);
+        tell_untried(scenario, first_plan, &results.activity().faults);
     } else if arguments.seeds.is_none() && arguments.interleavings.is_none() {
         tell_limits_of_one_pass(&results.activity().faults);
     }
@@ -297,13 +299,13 @@ fn tell_limits_of_one_pass(tried: &Counts) {
 
 /// Warns of the kinds of faults that no run has tried. Each seed draws only some, so a few seeds
 /// may miss the one that matters.
-fn tell_untried(draft: &Scenario, usual: &Plan, tried: &Counts) {
-    let Ok(info) = info(draft) else { return };
+fn tell_untried(scenario: &Scenario, usual: &Plan, tried: &Counts) {
+    let Ok(info) = info(scenario) else { return };
     let drawn = (0..SEEDS_SAMPLED).filter_map(|seed| {
         let sampled = Scenario {
             seed: Some(seed),
             time: Some(usual.time.min(TIME_SAMPLED)),
-            ..draft.clone()
+            ..scenario.clone()
         };
         Plan::resolve(sampled, &info).ok()
     });
@@ -413,12 +415,12 @@ fn print_summary(arguments: &RunArguments, sweep: &Sweep, after_pass: Option<Nex
     }
 }
 
-fn seeds(arguments: &RunArguments, draft: &Scenario) -> Seeds {
+fn seeds(arguments: &RunArguments, scenario: &Scenario) -> Seeds {
     // Shards use seed 0 and not a random one, so that they belong to one campaign.
     let drawn = || arguments.shard.map_or_else(chance::seed, |_| 0);
     let range = arguments.seeds.as_ref();
     Seeds {
-        first: range.map_or_else(|| draft.seed.unwrap_or_else(drawn), |range| range.start),
+        first: range.map_or_else(|| scenario.seed.unwrap_or_else(drawn), |range| range.start),
         count: Some(range.map_or(1, |range| range.end - range.start)),
         interleavings: arguments.interleavings.clone(),
         shard: arguments.shard,

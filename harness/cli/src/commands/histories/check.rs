@@ -290,7 +290,7 @@ fn leave_evidence(judged: &JudgedHistory, arguments: &CheckArguments) {
         console::progress(&format!("  evidence   {}", folder.display()));
     }
     if let Some(path) = page_path(arguments, &judged.file.name) {
-        let page = report.to_html_with(&judged.explore(arguments.around));
+        let page = report.to_html(&judged.explore(arguments.around));
         if console::warn_on_error(output::write(&path, PAGE, |out| {
             out.write_all(page.as_bytes())
         })) {

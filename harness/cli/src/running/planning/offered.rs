@@ -38,14 +38,14 @@ pub(crate) fn ask_client(draft: &mut Scenario, scenario: Option<&Path>, override
     draft.keys.offered = announced.or(silence);
 }
 
-/// A plan that has the draft's variables and workload.
-fn plan_to_ask_with(draft: &Scenario, overrides: &Overrides) -> Option<Plan> {
-    let target = info(draft).ok()?;
+/// A plan that has the scenario's variables and workload.
+fn plan_to_ask_with(scenario: &Scenario, overrides: &Overrides) -> Option<Plan> {
+    let target = info(scenario).ok()?;
     let mut calm = Scenario {
         seed: Some(0),
-        lab: target.lab_for(draft).map(str::to_owned),
+        lab: target.lab_for(scenario).map(str::to_owned),
         nemesis: Some(NemesisDraft::only([])),
-        ..draft.clone()
+        ..scenario.clone()
     };
     // A promise or a mix may fit only the workload that the answer will choose.
     let plan = Plan::resolve(calm.clone(), &target).or_else(|_| {

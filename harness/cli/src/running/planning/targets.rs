@@ -12,11 +12,11 @@ use crate::running::scenario_file;
 use crate::shell::console;
 use crate::shell::failure::Failure;
 
-/// Looks up the draft's target, with its labs, models and faults.
-pub(crate) fn info(draft: &Scenario) -> Result<TargetInfo, Failure> {
-    let name = target_name(draft);
-    match &draft.system {
-        Some(system) if name == scenario::NAME => Ok(scenario::info_of(system, draft)),
+/// Looks up the scenario's target, with its labs, models and faults.
+pub(crate) fn info(scenario: &Scenario) -> Result<TargetInfo, Failure> {
+    let name = target_name(scenario);
+    match &scenario.system {
+        Some(system) if name == scenario::NAME => Ok(scenario::info_of(system, scenario)),
         _ => {
             let mut all = targets().into_iter().chain([maelstrom::info()]);
             let info = all.find(|info| info.name == name);
@@ -25,13 +25,13 @@ pub(crate) fn info(draft: &Scenario) -> Result<TargetInfo, Failure> {
     }
 }
 
-pub(crate) fn target_name(draft: &Scenario) -> String {
-    let usual = match &draft.system {
+pub(crate) fn target_name(scenario: &Scenario) -> String {
+    let usual = match &scenario.system {
         Some(_) => scenario::NAME,
-        None if scenario_file::runs_a_program(draft) => &maelstrom::info().name,
+        None if scenario_file::runs_a_program(scenario) => &maelstrom::info().name,
         None => testimony_systems::bundled::raft::NAME,
     };
-    let target = draft.target.as_deref().unwrap_or(usual);
+    let target = scenario.target.as_deref().unwrap_or(usual);
     target
         .split_once(':')
         .map_or(target, |(name, _)| name)

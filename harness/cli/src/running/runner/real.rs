@@ -15,27 +15,27 @@ use crate::shell::failure::Failure;
 /// a folder.
 pub(super) fn perform(
     runner: &mut Runner<'_>,
-    mut spec: Plan,
+    mut plan: Plan,
     secrets: &Secrets,
     earlier: Option<&RunFolder>,
 ) -> Result<DecidedRun, Failure> {
-    machine::check(&spec)?;
-    planning::targets::find_server(&mut spec)?;
-    let launch = labs::launch(&spec, labs::target_of)?;
+    machine::check(&plan)?;
+    planning::targets::find_server(&mut plan)?;
+    let launch = labs::launch(&plan, labs::target_of)?;
     if let Launch::InBox(_) = launch {
-        let virtual_lab = VirtualRun::prepare(&spec, earlier)?;
+        let virtual_lab = VirtualRun::prepare(&plan, earlier)?;
         return runner.record(&virtual_lab.plan, |runner, folder| {
             virtual_lab
                 .run_and_judge(folder, runner.repeats_findings, |end| {
                     runner.judge(folder, end)
                 })
-                .map_err(|failure| failed_start::explain(failure, &spec, folder))
+                .map_err(|failure| failed_start::explain(failure, &plan, folder))
         });
     }
-    runner.record(&spec, |runner, folder| {
-        let ended = launch.run_here(&spec, folder, runner.to_the_end);
+    runner.record(&plan, |runner, folder| {
+        let ended = launch.run_here(&plan, folder, runner.to_the_end);
         secrets::remove_from(folder.path(), secrets);
-        let ended = ended.map_err(|failure| failed_start::explain(failure, &spec, folder));
+        let ended = ended.map_err(|failure| failed_start::explain(failure, &plan, folder));
         let end = secrets::redact(ended, secrets)?;
         runner.judge(folder, end)
     })
@@ -45,12 +45,12 @@ pub(super) fn perform(
 /// to the end: a stop at the first violation would come at a moment of real time.
 pub(crate) fn run_in_the_box() -> Result<(), Failure> {
     let folder = RunFolder::open(testimony_box::paths::FOLDER.as_ref())?;
-    let mut spec = folder.plan().map_err(Failure::Broken)?;
+    let mut plan = folder.plan().map_err(Failure::Broken)?;
     // Use the server's recorded path, since the box has another working directory and may have
     // another `PATH`.
-    spec.keys.server.program = spec.keys.server.ran.clone().map(|ran| ran.path);
-    let ended = labs::launch(&spec, labs::target_of)?.run_here(&spec, &folder, true);
-    let end = secrets::redact(ended, &secrets::look_up(&spec)?)?;
+    plan.keys.server.program = plan.keys.server.ran.clone().map(|ran| ran.path);
+    let ended = labs::launch(&plan, labs::target_of)?.run_here(&plan, &folder, true);
+    let end = secrets::redact(ended, &secrets::look_up(&plan)?)?;
     match end.shortage {
         Some(why) => Err(Failure::Broken(anyhow::anyhow!(why))),
         None => folder.close(&end),

@@ -324,20 +324,20 @@ impl Hunter {
         &mut self,
         setup: &HuntSetup<'_>,
         runner: &HuntRuns<'_, '_>,
-        draft: &Scenario,
+        scenario: &Scenario,
         purpose: FirstRun,
     ) -> Result<Option<RunResult>, Failure> {
         if self.should_stop_searching(setup.options) || runner.is_past_deadline() {
             return Ok(None);
         }
-        if would_delay_seeds(runner, draft, purpose) {
+        if would_delay_seeds(runner, scenario, purpose) {
             self.note(|facts| facts.lacks_first_runs = true);
             return Ok(None);
         }
 
         let activity = describe_activity(setup, purpose);
         let id = RunId::of_first(purpose, FIRST_RUNS_SEED);
-        let run = self.run_with_progress(&activity, || runner.perform(setup, id, draft))?;
+        let run = self.run_with_progress(&activity, || runner.perform(setup, id, scenario))?;
         Ok(Some(run))
     }
 
@@ -393,11 +393,11 @@ fn lower_rate_if_slow(setup: &mut HuntSetup<'_>, run: &RunResult) {
 
 /// How long a run gave the cluster to replace its leader. `None` if the run is unfinished, or none
 /// of its faults has ended.
-fn completed_wait(draft: &Scenario, run: &RunResult) -> Option<NoFailover> {
+fn completed_wait(scenario: &Scenario, run: &RunResult) -> Option<NoFailover> {
     if run.summary.all_injections().healed == 0 || run.is_unfinished {
         return None;
     }
-    let faults = draft.injections.iter().flatten();
+    let faults = scenario.injections.iter().flatten();
     let longest_fault = faults.map(|fault| fault.duration).max();
     Some(NoFailover {
         within: span::format(longest_fault.unwrap_or(Duration::ZERO)),
@@ -414,10 +414,10 @@ fn report_unusable_lab(setup: &HuntSetup<'_>, runner: &HuntRuns<'_, '_>, run: Ru
 }
 
 /// Whether a first run has to be skipped, to leave enough time for the seeds.
-fn would_delay_seeds(runner: &HuntRuns<'_, '_>, draft: &Scenario, purpose: FirstRun) -> bool {
+fn would_delay_seeds(runner: &HuntRuns<'_, '_>, scenario: &Scenario, purpose: FirstRun) -> bool {
     match purpose {
         FirstRun::WithoutFaults => false,
-        FirstRun::RealTime => runner.is_time_for_seeds(draft.time.unwrap_or_default()),
+        FirstRun::RealTime => runner.is_time_for_seeds(scenario.time.unwrap_or_default()),
         // The seeds need the failover and the sample, so these runs may overrun their share.
         _ => runner.is_time_for_seeds(Duration::ZERO),
     }

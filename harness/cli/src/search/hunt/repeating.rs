@@ -102,13 +102,13 @@ impl HuntRuns<'_, '_> {
     fn repeat(
         &self,
         setup: &HuntSetup<'_>,
-        draft: &Scenario,
+        scenario: &Scenario,
         original: &RunResult,
         repeat: Repeat,
     ) -> Result<Option<RunResult>, Failure> {
         if repeat.needs_real_time {
             let seed = original.id.seed;
-            let Some((lab, plan)) = self.find_real_time_lab(setup, draft, seed) else {
+            let Some((lab, plan)) = self.find_real_time_lab(setup, scenario, seed) else {
                 return Ok(None);
             };
             let _lock = lab.take_turn();
@@ -123,25 +123,25 @@ impl HuntRuns<'_, '_> {
         Ok(Some(rerun))
     }
 
-    /// Finds a real-time lab in which the system works, and the plan for running `draft` there.
+    /// Finds a real-time lab in which the system works, and the plan for running `scenario` there.
     fn find_real_time_lab(
         &self,
         setup: &HuntSetup<'_>,
-        draft: &Scenario,
+        scenario: &Scenario,
         seed: u64,
     ) -> Option<(&RealTimeLab<'_>, Plan)> {
         let labs = self.real_time.all(&setup.hunt);
         let same_plans = labs.iter().filter_map(|lab| {
-            let mut draft = draft.clone();
-            draft.lab = Some(lab.setup.lab.name().to_owned());
-            Some((lab, lab.setup.plan(draft).ok()?))
+            let mut scenario = scenario.clone();
+            scenario.lab = Some(lab.setup.lab.name().to_owned());
+            Some((lab, lab.setup.plan(scenario).ok()?))
         });
 
         // If no lab supports the plan's faults, draw a plan for the lab from the same seed, which
         // keeps the drawn settings.
         let same_seeds = labs.iter().filter_map(|lab| {
-            let draft = lab.setup.draft(seed).ok()?;
-            Some((lab, lab.setup.plan(draft).ok()?))
+            let scenario = lab.setup.draft(seed).ok()?;
+            Some((lab, lab.setup.plan(scenario).ok()?))
         });
 
         same_plans

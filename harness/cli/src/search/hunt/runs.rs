@@ -199,16 +199,16 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        draft: &Scenario,
+        scenario: &Scenario,
     ) -> Result<RunResult, Failure> {
-        let mut draft = draft.clone();
-        let mut run = self.attempt(setup, id, &mut draft)?;
+        let mut scenario = scenario.clone();
+        let mut run = self.attempt(setup, id, &mut scenario)?;
         for _ in 0..LONGER_REPEATS {
             let Some(time) = self.time_of_longer_repeat(setup, &run) else {
                 break;
             };
-            draft.time = Some(time);
-            let longer = self.attempt(setup, id, &mut draft)?;
+            scenario.time = Some(time);
+            let longer = self.attempt(setup, id, &mut scenario)?;
             if longer.plan.is_none() {
                 break;
             }
@@ -216,7 +216,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
             run = longer;
         }
         if self.needs_repeat(setup, &run) {
-            run = self.repeat_until_settled(setup, &draft, run)?;
+            run = self.repeat_until_settled(setup, &scenario, run)?;
         }
         if setup.options.variety == Variety::Drawn {
             run.drawn = evidence::describe(setup, &run);
@@ -230,20 +230,20 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         Ok(run)
     }
 
-    /// Runs a draft within the hunt's time. If the run had to be drawn anew, `draft` becomes that.
+    /// Runs a scenario within the hunt's time. If the run had to be drawn anew, `scenario` becomes that.
     fn attempt(
         &self,
         setup: &HuntSetup<'_>,
         id: RunId,
-        draft: &mut Scenario,
+        scenario: &mut Scenario,
     ) -> Result<RunResult, Failure> {
-        let mut run = match plan_without(setup, draft.clone(), &self.dropped()) {
+        let mut run = match plan_without(setup, scenario.clone(), &self.dropped()) {
             Ok(plan) => self.run(setup, id, self.with_race_search(setup, id, plan))?,
             Err(failure) if id.first_run.is_some() => return Err(failure),
             Err(failure) => return Ok(RunResult::without_plan(id, failure.to_string())),
         };
-        if let Some(redrawn) = self.repeat_without_power_losses(setup, draft, &mut run)? {
-            *draft = redrawn;
+        if let Some(redrawn) = self.repeat_without_power_losses(setup, scenario, &mut run)? {
+            *scenario = redrawn;
         }
         if self.is_past(self.end_of(id)) && interrupts::count() == 0 {
             mark_if_cut_short(&mut run, self.stopped_at.get().is_none());
@@ -278,11 +278,11 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
 
     /// Replaces a run that a refused system call may have broken by one without power losses, for
     /// whose sake the call was refused. If the system answers then, the hunt drops those faults.
-    /// Returns the draft of the new run.
+    /// Returns the scenario of the new run.
     fn repeat_without_power_losses(
         &self,
         setup: &HuntSetup<'_>,
-        draft: &Scenario,
+        scenario: &Scenario,
         run: &mut RunResult,
     ) -> Result<Option<Scenario>, Failure> {
         let has_worked = run.summary.all_injections().verified > 0;
@@ -293,11 +293,11 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
 
         let mut dropped = self.dropped();
         dropped.extend(FaultKind::of_power());
-        let draft = match run.id.first_run {
-            Some(_) => draft.clone(),
+        let scenario = match run.id.first_run {
+            Some(_) => scenario.clone(),
             None => setup.hunt.draft_without(run.id.seed, &dropped)?,
         };
-        let Ok(plan) = plan_without(setup, draft.clone(), &dropped) else {
+        let Ok(plan) = plan_without(setup, scenario.clone(), &dropped) else {
             return Ok(None);
         };
         if plan.fault_kinds().any(FaultKind::is_of_power) {
@@ -313,7 +313,7 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
                  power losses"
             ));
         }
-        Ok(Some(draft))
+        Ok(Some(scenario))
     }
 
     /// Lets a plan of the virtual lab take the hunt's sample, or gives it breakpoints from that.
@@ -472,13 +472,13 @@ fn mark_if_cut_short(run: &mut RunResult, is_out_of_time: bool) {
     }
 }
 
-/// The plan of a draft, without the planned faults of the `dropped` kinds.
+/// The plan of a scenario, without the planned faults of the `dropped` kinds.
 fn plan_without(
     setup: &HuntSetup<'_>,
-    draft: Scenario,
+    scenario: Scenario,
     dropped: &BTreeSet<FaultKind>,
 ) -> Result<Plan, Failure> {
-    let mut plan = setup.plan(draft)?;
+    let mut plan = setup.plan(scenario)?;
     if dropped.is_empty() || plan.injections.is_empty() {
         return Ok(plan);
     }

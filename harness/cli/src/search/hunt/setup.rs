@@ -283,8 +283,8 @@ impl<'a> HuntSetup<'a> {
     }
 
     /// The plan of one of the hunt's drafts.
-    pub(crate) fn plan(&self, draft: Scenario) -> Result<Plan, Failure> {
-        let plan = planning::resolved(draft, self.hunt.target(), self.scenario.as_deref())?;
+    pub(crate) fn plan(&self, scenario: Scenario) -> Result<Plan, Failure> {
+        let plan = planning::resolved(scenario, self.hunt.target(), self.scenario.as_deref())?;
         let mut plan = planning::overridden(plan, self.options.overrides)?;
         if !self.lab.is_simulated() {
             return Ok(plan);

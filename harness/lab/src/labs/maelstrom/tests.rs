@@ -39,14 +39,14 @@ struct Scene {
 }
 
 async fn scene(script: &str) -> Scene {
-    let draft = Scenario {
+    let scenario = Scenario {
         seed: Some(1),
         nodes: Some(3),
         program: Some(vec!["sh".into(), "-c".into(), script.into()]),
         nemesis: Some(testimony_engine::NemesisDraft::only([])),
         ..Scenario::default()
     };
-    let plan = Plan::resolve(draft, &info()).unwrap();
+    let plan = Plan::resolve(scenario, &info()).unwrap();
     let files = tempfile::tempdir().unwrap();
     let folder = Folder::create(files.path(), &plan.node_names()).unwrap();
     let (deaths, _) = mpsc::unbounded_channel();

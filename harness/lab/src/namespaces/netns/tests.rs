@@ -53,13 +53,13 @@ impl Scene {
     async fn with(kinds: &[FaultKind]) -> Scene {
         let folder = tempfile::tempdir().unwrap();
         let target = Arc::new(Fake::default()) as Arc<dyn Target>;
-        let draft = Scenario {
+        let scenario = Scenario {
             seed: Some(1),
             nodes: Some(3),
             lab: Some(testimony_engine::LabKind::Netns.name().to_owned()),
             ..Scenario::default()
         };
-        let mut plan = Plan::resolve(draft, &target.info()).unwrap();
+        let mut plan = Plan::resolve(scenario, &target.info()).unwrap();
         let planned = |kind: &FaultKind| PlannedInjection {
             id: 1,
             at: Duration::ZERO,

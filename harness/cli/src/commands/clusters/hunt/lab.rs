@@ -144,34 +144,35 @@ impl<'a> LabChoice<'a> {
         self.setup(draft)
     }
 
-    fn setup(&self, mut draft: Scenario) -> Result<HuntSetup<'a>, Failure> {
-        let info = info(&draft)?;
+    fn setup(&self, mut scenario: Scenario) -> Result<HuntSetup<'a>, Failure> {
+        let info = info(&scenario)?;
         if !self.runs_elsewhere {
-            machine::fit(&mut draft, &info, Draws::OfHunt)?;
+            machine::fit(&mut scenario, &info, Draws::OfHunt)?;
         }
 
-        let chosen = draft
+        let chosen = scenario
             .keys
             .server
             .program
             .as_deref()
             .map(std::path::Path::new);
-        let choices = fitting_choices(&info, &draft.settings, chosen);
+        let choices = fitting_choices(&info, &scenario.settings, chosen);
         let promises = hunt_promises(&info);
-        let mut setup = HuntSetup::new(self.options, self.scenario.clone(), draft, info, choices)?;
+        let mut setup =
+            HuntSetup::new(self.options, self.scenario.clone(), scenario, info, choices)?;
         setup.set_promises(promises);
         Ok(setup)
     }
 }
 
 /// If the settings name a planted bug but nothing to test, selects the target that has that bug.
-fn infer_target_from_bug(draft: &mut Scenario) {
-    if draft.target.is_none()
-        && draft.system.is_none()
-        && let Some(bug) = &draft.bug
+fn infer_target_from_bug(scenario: &mut Scenario) {
+    if scenario.target.is_none()
+        && scenario.system.is_none()
+        && let Some(bug) = &scenario.bug
     {
         let owner = targets().into_iter().find(|info| info.bug(bug).is_some());
-        draft.target = owner.map(|info| info.name);
+        scenario.target = owner.map(|info| info.name);
     }
 }
 

@@ -172,7 +172,7 @@ impl<'a> ScenarioChanges<'a> {
         Ok(plan)
     }
 
-    /// The stored plan as a draft, with `changed_keys` replaced or removed as in the scenario.
+    /// The stored plan as a scenario, with `changed_keys` replaced or removed as in the scenario.
     fn draft_with(&self, changed_keys: &[String]) -> Result<Scenario, Failure> {
         let mut written = self.stored.clone();
         for key in changed_keys {
@@ -183,15 +183,15 @@ impl<'a> ScenarioChanges<'a> {
         }
 
         // The environment may override only the variables that have changed.
-        let mut draft = Scenario::from_toml(&written.into_toml())?;
-        draft.take_variables(&|name| {
+        let mut scenario = Scenario::from_toml(&written.into_toml())?;
+        scenario.take_variables(&|name| {
             if changed_keys.contains(&format!("variables.{name}")) {
                 std::env::var(name).ok()
             } else {
                 None
             }
         });
-        Ok(draft)
+        Ok(scenario)
     }
 
     /// The stored hashes, with those of `changed_keys` brought up to date.

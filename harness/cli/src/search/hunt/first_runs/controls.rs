@@ -74,9 +74,9 @@ fn perform(
     setup: &HuntSetup<'_>,
     runner: &HuntRuns<'_, '_>,
     control: Control,
-    draft: Scenario,
+    scenario: Scenario,
 ) -> Result<ControlOutcome, Failure> {
-    let plan = setup.plan(draft)?;
+    let plan = setup.plan(scenario)?;
     let scratch = ScratchFolder::new_in(&setup.options.storage.out)?;
     let recorder = Runner {
         runs: Runs::unlimited(scratch.path()),

@@ -52,12 +52,12 @@ impl Scene {
         let (notes, deaths) = mpsc::unbounded_channel();
         let fake = Arc::new(fake);
         let target = Arc::clone(&fake) as Arc<dyn testimony_engine::Target>;
-        let draft = Scenario {
+        let scenario = Scenario {
             seed: Some(1),
             nodes: Some(3),
             ..Scenario::default()
         };
-        let plan = Plan::resolve(draft, &target.info()).unwrap();
+        let plan = Plan::resolve(scenario, &target.info()).unwrap();
         let site = LocalCluster::build(
             &plan,
             target,
