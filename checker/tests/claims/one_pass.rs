@@ -135,8 +135,10 @@ fn a_check_in_one_pass_keeps_to_its_budget() {
         stopped.stop = Some(Arc::new(true.into()));
         small.bytes = 100;
         for (budget, reason) in [(stopped, Reason::Stopped), (small, Reason::Bytes)] {
-            let mut circumstances = Circumstances::default();
-            circumstances.budget = Some(&budget);
+            let circumstances = Circumstances {
+                budget: Some(&budget),
+                ..Circumstances::default()
+            };
             let (judgement, _) = judge(&history, promise, circumstances);
             assert!(matches!(judgement.verdict, Verdict::Undecided(why) if why.reason == reason));
         }

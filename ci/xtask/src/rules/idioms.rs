@@ -33,7 +33,7 @@ const LIMITS: [IdiomLimit; 5] = [
     },
     IdiomLimit {
         idiom: Idiom::PackedAssignment,
-        count: 3,
+        count: 1,
         name: "assignments packed into tuples",
         advice: "give each name its own statement",
     },

@@ -332,11 +332,11 @@ impl Sampler {
                 candidates.insert(store.clone());
             }
         }
-        let mut sample = CodeSample::default();
-        sample.candidates = Vec::from_iter(candidates);
-        sample.has_generated_code = self.jit_steps * GENERATED_SHARE > self.steps;
-        sample.lacks_debug_registers = self.has_debug_registers == Some(false);
-        sample
+        CodeSample {
+            candidates: Vec::from_iter(candidates),
+            has_generated_code: self.jit_steps * GENERATED_SHARE > self.steps,
+            lacks_debug_registers: self.has_debug_registers == Some(false),
+        }
     }
 }
 

@@ -116,8 +116,8 @@ pub(crate) enum Draws {
     OfHunt,
 }
 
-/// Keeps the faults that this machine cannot inject out of a scenario's draws. A stored plan lists its
-/// faults, and stays as it is.
+/// Keeps the faults that this machine cannot inject out of a scenario's draws. A stored plan lists
+/// its faults, and stays as it is.
 ///
 /// # Errors
 /// If the scenario, or its planted bug, asks for such a fault by name.

@@ -49,8 +49,8 @@ pub(crate) fn resolved(
     })
 }
 
-/// Refuses a command that could never have a fault, unless its `scenario` asks for none. `plan` is any
-/// of its plans.
+/// Refuses a command that could never have a fault, unless its `scenario` asks for none. `plan` is
+/// any of its plans.
 pub(crate) fn require_faults(
     scenario: &Scenario,
     plan: &Plan,

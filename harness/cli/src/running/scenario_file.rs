@@ -174,10 +174,10 @@ fn for_real_lab(mut scenario: Scenario, lab: &str) -> Scenario {
         "this plan was made for the simulated lab; real messages, disks and clocks have other \
          timings, so the result may differ",
     );
-    if draft.site_delays.take().is_some() {
+    if scenario.site_delays.take().is_some() {
         console::warn("left out: the latency between sites: only a simulation has it");
     }
-    only_possible(draft, lab, "only a simulation can do that")
+    only_possible(scenario, lab, "only a simulation can do that")
 }
 
 /// The scenario without the listed injections that the lab cannot do. It says which, and why.

@@ -131,7 +131,7 @@ impl Scenario {
         plan.check_updates_until()?;
 
         // Faults follow the measured failover only if the user has not chosen their lengths.
-        if !sets_fault_durations(&self) {
+        if !sets_fault_durations(self) {
             plan.measure_tempo();
         }
         self.settle_failover(plan, profile, target);
@@ -153,7 +153,7 @@ impl Scenario {
 
         // The profile of a planted bug has chosen its lengths too.
         let may_wait = if is_drawn {
-            !sets_fault_durations(&self) && self.bug.is_none()
+            !sets_fault_durations(self) && self.bug.is_none()
         } else {
             self.keys.awaits_failover
         };
@@ -513,8 +513,8 @@ fn settings(
     Ok(settings)
 }
 
-/// The run's workload: the scenario's settings over those of the target's profile. Fails if the target
-/// does not support it.
+/// The run's workload: the scenario's settings over those of the target's profile. Fails if the
+/// target does not support it.
 fn workload(
     scenario: &Scenario,
     profile: &RunProfile,

@@ -403,7 +403,7 @@ fn the_runs_of_a_slow_system_have_its_pace_unless_the_scenario_sets_a_rate() {
 fn a_scenario_with_its_own_rate_gets_a_backlog_only_if_it_asks() {
     let backlogs = |scenario| {
         let hunt = hunt(scenario);
-        let triggers = (0..20).flat_map(|seed| plan(&hunt, seed).keys.triggers.clone());
+        let triggers = (0..20).flat_map(|seed| plan(&hunt, seed).keys.triggers);
         Vec::from_iter(triggers.filter_map(|trigger| Some(trigger.until?.updates)))
     };
     assert_eq!(backlogs(""), [6_000]);

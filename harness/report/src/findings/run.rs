@@ -226,7 +226,7 @@ impl Report<'_> {
         if !refused.is_empty() {
             remarks.push(LabelledRow::new("syscalls", refusal_in_words(&refused)));
         }
-        if let Some(repetition) = Repetition::of(&run.plan) {
+        if let Some(repetition) = Repetition::of(run.plan) {
             remarks.extend(repetition.remarks(self.outcome()));
         }
         remarks
@@ -290,7 +290,7 @@ impl<'a> RunFacts<'a> {
         if let Some(decision) = self.decision {
             return Cow::Borrowed(decision);
         }
-        let mut evidence = Evidence::new(&self.plan, history, self.summary);
+        let mut evidence = Evidence::new(self.plan, history, self.summary);
         evidence.findings = &self.findings;
         evidence.remarks = self.deaths;
         evidence.ending = self.ending;
@@ -350,7 +350,7 @@ impl<'a> RunFacts<'a> {
 
     /// The seed, with the interleaving where there is one.
     fn seed(&self) -> String {
-        match Repetition::of(&self.plan) {
+        match Repetition::of(self.plan) {
             Some(repetition) => format!(
                 "{}, interleaving {}",
                 self.plan.seed, repetition.interleaving

@@ -62,11 +62,12 @@ pub fn setting_choices(info: &TargetInfo) -> Choices {
 /// The target's guarantees on disks, clocks and locks. All bundled protocols but openraft share one
 /// storage layer, which survives a strict POSIX disk.
 pub fn promises(info: &TargetInfo) -> Promises {
-    let mut promises = Promises::default();
-    promises.survives_posix_disk = super::all().iter().any(|bundled| bundled.name == info.name);
-    promises.settings_that_need_clocks = vec![LEASE_READS.to_owned()];
-    promises.locks_expire = info.settings.contains_key("lock-lease");
-    promises
+    Promises {
+        survives_posix_disk: super::all().iter().any(|bundled| bundled.name == info.name),
+        settings_that_need_clocks: vec![LEASE_READS.to_owned()],
+        locks_expire: info.settings.contains_key("lock-lease"),
+        ..Promises::default()
+    }
 }
 
 impl BundledSettings {

@@ -230,7 +230,8 @@ impl<'a, 'b> HuntRuns<'a, 'b> {
         Ok(run)
     }
 
-    /// Runs a scenario within the hunt's time. If the run had to be drawn anew, `scenario` becomes that.
+    /// Runs a scenario within the hunt's time. If the run had to be drawn anew, `scenario` becomes
+    /// that.
     fn attempt(
         &self,
         setup: &HuntSetup<'_>,

@@ -139,7 +139,7 @@ fn apply_node_event(monitor: &mut Monitor, now: Nanos, node: &NodeName, event: &
     match event.split_once(' ').unwrap() {
         ("logs", "50 lines") => {
             (0..50).for_each(|_| {
-                monitor.logged(now, node, Stream::Stderr, "  at a frame", "  at a frame")
+                monitor.logged(now, node, Stream::Stderr, "  at a frame", "  at a frame");
             });
         }
         ("logs", line) => monitor.logged(now, node, Stream::Stderr, line, line),

@@ -172,7 +172,7 @@ impl Hunt {
         run.warm_up = Some(WARM_UP);
         run.time = Some(at + injection.duration);
         run.injections = Some(vec![injection]);
-        Ok(run.into())
+        Ok(run)
     }
 
     /// Gives a control drawn calls at a low and even rate, which it returns. Half of them are

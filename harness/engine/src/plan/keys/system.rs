@@ -14,7 +14,8 @@ pub(super) const SYSTEM: &[KeyRow] = keys! {
     /// whether nodes must not run as root
     "system.unprivileged": Boolean = "true", default "false" {
         ignored_by_lab: |plan, _| {
-            !plan.starts_programs() && plan.system.as_ref().is_some_and(|system| system.unprivileged)
+            let system = plan.system.as_ref();
+            !plan.starts_programs() && system.is_some_and(|system| system.unprivileged)
         },
     }
     /// the [damage to data](faults.md#damaged-data) that joins the default faults

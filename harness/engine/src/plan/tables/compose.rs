@@ -203,7 +203,7 @@ mod tests {
         let plan = resolved(&SCENARIO.replace("80", "[80, 81]")).unwrap();
         assert_eq!(plan.nodes, 2);
         assert_eq!(Plan::from_toml(&plan.to_toml()).unwrap(), plan);
-        let compose = plan.keys.compose.clone().unwrap();
+        let compose = plan.keys.compose.unwrap();
         assert_eq!([compose.port_of(0), compose.port_of(1)], [80, 81]);
     }
 

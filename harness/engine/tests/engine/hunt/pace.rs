@@ -233,10 +233,12 @@ fn watches_and_transactions_meet_a_backlog() {
 #[test]
 fn some_runs_keep_the_servers_own_timeouts_and_have_longer_faults() {
     let mut hunt = virtual_hunt("");
-    let mut promises = Promises::default();
-    promises.quick_failover = [("election".into(), "250".into())].into();
-    promises.own_timeouts = [("election".into(), "1000".into())].into();
-    promises.own_failover_excess = Duration::from_secs(5);
+    let promises = Promises {
+        quick_failover: [("election".into(), "250".into())].into(),
+        own_timeouts: [("election".into(), "1000".into())].into(),
+        own_failover_excess: Duration::from_secs(5),
+        ..Promises::default()
+    };
     hunt.set_promises(promises);
 
     let mut own = 0;

@@ -39,8 +39,10 @@ fn hunt(scenario: &str) -> Hunt {
     target.beyond.insert(FaultKind::WriteFailure);
     target.leaderless = draft.mode.is_some();
     let mut hunt = Hunt::new(draft, target, Choices::new()).expect(scenario);
-    let mut promises = Promises::default();
-    promises.survives_posix_disk = true;
+    let promises = Promises {
+        survives_posix_disk: true,
+        ..Promises::default()
+    };
     hunt.set_promises(promises);
     hunt
 }

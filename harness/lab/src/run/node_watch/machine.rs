@@ -27,12 +27,12 @@ impl MachineWatch {
     pub(super) fn measure(&self) -> Shortage {
         let available = number_in("/proc/meminfo", "MemAvailable:").map(|kib| kib << 10);
         let disk = rustix::fs::statvfs(&self.folder);
-        let mut shortage = Shortage::default();
-        shortage.has_oom_kill = oom_kills() > self.oom_kills;
-        shortage.lacks_memory = available.is_some_and(|bytes| bytes < SCARCE);
-        shortage.lacks_disk =
-            disk.is_ok_and(|disk| self.is_too_little(disk.f_bavail.saturating_mul(disk.f_frsize)));
-        shortage
+        Shortage {
+            has_oom_kill: oom_kills() > self.oom_kills,
+            lacks_memory: available.is_some_and(|bytes| bytes < SCARCE),
+            lacks_disk: disk
+                .is_ok_and(|disk| self.is_too_little(disk.f_bavail.saturating_mul(disk.f_frsize))),
+        }
     }
 
     /// Whether another file such as the nodes write, a segment of a log for one, may not fit.

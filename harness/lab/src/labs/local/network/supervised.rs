@@ -227,13 +227,13 @@ impl Injection for Disturbance {
 }
 
 fn conditions(effect: Effect) -> Conditions {
-    let mut conditions = Conditions::default();
-    conditions.cut = effect.shape.cut;
-    conditions.delay = effect.shape.delay;
-    conditions.jitter = effect.shape.jitter;
-    conditions.bytes_per_second = effect.shape.bytes_per_second;
-    conditions.flaws = effect.flaws;
-    conditions
+    Conditions {
+        cut: effect.shape.cut,
+        delay: effect.shape.delay,
+        jitter: effect.shape.jitter,
+        bytes_per_second: effect.shape.bytes_per_second,
+        flaws: effect.flaws,
+    }
 }
 
 /// Follows the traffic between the nodes, which the simulated network reports on `socket` as lines
