@@ -61,12 +61,12 @@ fn already_reports_losses(judged: &JudgedHistory) -> bool {
 
 /// Collects the facts about a run on which the count of its losses depends.
 fn setting_of_run<'a>(file: &'a HistoryFile, summary: &RunSummary) -> Setting<'a> {
-    let mut setting = Setting::default();
-    setting.initial = file.initial.as_ref();
-    setting.promise = file.promise();
-    setting.has_final_reads = summary.final_reads.completed > 0;
-    setting.last_fault_event = last_fault_event(file);
-    setting
+    Setting {
+        initial: file.initial.as_ref(),
+        promise: file.promise(),
+        has_final_reads: summary.final_reads.completed > 0,
+        last_fault_event: last_fault_event(file),
+    }
 }
 
 /// The time of the last answer in the counterexample, if there is one.

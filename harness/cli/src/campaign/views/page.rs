@@ -427,13 +427,15 @@ fn other_runs(cause: &Cause, listed: &BTreeMap<u64, &Found>, out: &Path) -> Vec<
 }
 
 fn run_entry(found: &Found, out: &Path) -> RunEntry {
-    let mut entry = RunEntry::default();
-    entry.seed = found.seed;
-    entry.operations = found.operations;
-    entry.name = found.first_run.map(|name| name.to_string());
-    entry.what.clone_from(&found.what);
-    entry.command.clone_from(&found.command);
-    entry.page = link(out, &found.folder);
+    let mut entry = RunEntry {
+        seed: found.seed,
+        operations: found.operations,
+        name: found.first_run.map(|name| name.to_string()),
+        what: found.what.clone(),
+        command: found.command.clone(),
+        page: link(out, &found.folder),
+        ..RunEntry::default()
+    };
     // If nothing shrank, the result of shrinking is the run itself.
     if let Some(shrunk) = &found.shrunk
         && *shrunk != found.folder

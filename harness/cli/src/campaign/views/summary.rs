@@ -107,16 +107,17 @@ impl Review<'_> {
     pub(super) fn total(&self) -> ShardEntry {
         let results = self.results;
         let first_runs = results.clean_first_runs();
-        let mut entry = ShardEntry::default();
-        entry.runs = results.all_runs().saturating_add(first_runs);
-        entry.outcomes = ShardEntry::OUTCOMES.map(|outcome| match outcome {
-            RunOutcome::Pass => results.count(outcome).saturating_add(first_runs),
-            _ => results.count(outcome),
-        });
-        entry.known = results.known_runs();
-        entry.operations = results.operations();
-        entry.faults = results.faults();
-        entry
+        ShardEntry {
+            runs: results.all_runs().saturating_add(first_runs),
+            outcomes: ShardEntry::OUTCOMES.map(|outcome| match outcome {
+                RunOutcome::Pass => results.count(outcome).saturating_add(first_runs),
+                _ => results.count(outcome),
+            }),
+            known: results.known_runs(),
+            operations: results.operations(),
+            faults: results.faults(),
+            ..ShardEntry::default()
+        }
     }
 
     /// Formats the summary without its headline: findings, runs, coverage, and inconclusive runs.

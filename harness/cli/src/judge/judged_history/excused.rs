@@ -66,8 +66,10 @@ impl JudgedHistory {
 
         // The report says how many results were checked and how many excused, so count them before
         // dropping any. Those before the first fault say nothing about fault tolerance.
-        let mut counts = ExcusedAnswers::default();
-        counts.results = results_after_first_fault(&operations, faults);
+        let counts = ExcusedAnswers {
+            results: results_after_first_fault(&operations, faults),
+            ..ExcusedAnswers::default()
+        };
 
         // Drop the reads that may be stale, and check only the periods in which writes must last.
         operations.retain(|operation| !is_excused_read(operation, &stale_read_periods));

@@ -23,21 +23,21 @@ const NAMED_MAX: usize = 6;
 /// Records a run's digest and what the run depended on (versions, processor features and files), so
 /// that a replay can say why it differs.
 pub(super) fn fingerprint(account: &Account, surroundings: &Surroundings) -> Fingerprint {
-    let mut fingerprint = Fingerprint::default();
-    fingerprint.digest = hex(account.digest);
-    fingerprint.unknown_calls.clone_from(&account.unknown_calls);
-    fingerprint.differences.clone_from(&account.differences);
-    fingerprint.preempted.clone_from(&account.preempted);
-
-    fingerprint.testimony = env!("CARGO_PKG_VERSION").to_owned();
-    fingerprint.processor = processor_features().join(" ");
-    fingerprint.kernel = kernel_version();
-    fingerprint.files = account
-        .files
-        .iter()
-        .filter_map(|path| name_and_hash(path, surroundings))
-        .collect();
-    fingerprint
+    Fingerprint {
+        digest: hex(account.digest),
+        unknown_calls: account.unknown_calls.clone(),
+        differences: account.differences.clone(),
+        preempted: account.preempted.clone(),
+        testimony: env!("CARGO_PKG_VERSION").to_owned(),
+        processor: processor_features().join(" "),
+        kernel: kernel_version(),
+        files: account
+            .files
+            .iter()
+            .filter_map(|path| name_and_hash(path, surroundings))
+            .collect(),
+        ..Fingerprint::default()
+    }
 }
 
 /// Those of [`FEATURES`] that this machine's processor has.
@@ -186,14 +186,15 @@ mod tests {
     use super::*;
 
     fn fingerprint(digest: &str, processor: &str, files: &[(&str, &str)]) -> Fingerprint {
-        let mut fingerprint = Fingerprint::default();
-        fingerprint.digest = digest.to_owned();
-        fingerprint.processor = processor.to_owned();
-        fingerprint.files = files
-            .iter()
-            .map(|&(path, hash)| (path.to_owned(), hash.to_owned()))
-            .collect();
-        fingerprint
+        Fingerprint {
+            digest: digest.to_owned(),
+            processor: processor.to_owned(),
+            files: files
+                .iter()
+                .map(|&(path, hash)| (path.to_owned(), hash.to_owned()))
+                .collect(),
+            ..Fingerprint::default()
+        }
     }
 
     #[test]
