@@ -76,6 +76,11 @@ impl Faults {
                 self.past_broken_disk.remove(node);
             }
         }
+        // A node that starts on a read-only disk fails to open its files, and may only assert that.
+        if let Action::LockDisk { nodes } = action {
+            let failures = nodes.iter().map(|node| (node.clone(), now));
+            self.calls_failed_at.extend(failures);
+        }
         if let Some((_, fault, node)) = self.declared.of(action)
             && fault.exits
         {

@@ -365,10 +365,10 @@ class Node:
         threading.Thread(target=panic, args=[options.data], daemon=True).start()"#;
 
 #[test]
-fn a_panic_on_a_read_only_disk_is_excused_only_with_the_error_of_that_disk() {
-    for (words, code, quote) in [
-        ("{error}", 0, "panic: [Errno 30] Read-only file system"),
-        ("the log has a gap", 1, "panic: the log has a gap"),
+fn a_panic_on_a_read_only_disk_is_excused_and_quoted() {
+    for (words, quote) in [
+        ("{error}", "panic: [Errno 30] Read-only file system"),
+        ("no folder", "panic: no folder"),
     ] {
         let Some(folder) = server("virtual", &[("read-only-disk", "do = 'lock-disk'")]) else {
             return;
@@ -378,6 +378,6 @@ fn a_panic_on_a_read_only_disk_is_excused_only_with_the_error_of_that_disk() {
         let node = "class Node:\n    def __init__(self, options):";
         let panics = PANICS_IN_A_THREAD.replace("{WORDS}", words);
         change(folder, "server.py", node, &panics);
-        typed(folder, "run").exits_with(code).says(&[quote]);
+        typed(folder, "run").exits_with(0).says(&[quote]);
     }
 }
