@@ -159,12 +159,20 @@ pub(crate) fn parse_file(text: &[u8], options: &ReadOptions) -> Result<ParsedFil
     if format != Format::JsonLines
         && !is_binary(text, options)
         && let Some(torn) = TornEnd::find(text)
+        && !(format == Format::Table && may_end_in_a_code_page(text))
     {
         let mut parsed = parse_as(format, torn.before, options)?;
         parsed.warn(Warning::TornLastLine { line: torn.line });
         return Ok(parsed);
     }
     parse_as(format, text, options)
+}
+
+/// Whether the last byte is the only one beyond ASCII. A table may then be whole, and end with a
+/// letter of a code page. To drop that row could hide a violation.
+fn may_end_in_a_code_page(text: &[u8]) -> bool {
+    text.split_last()
+        .is_some_and(|(last, rest)| !last.is_ascii() && rest.is_ascii())
 }
 
 /// Runs the parser for `format`, and interprets the events if necessary: that applies the user's

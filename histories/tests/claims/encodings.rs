@@ -135,6 +135,16 @@ fn invalid_text_is_refused_with_its_line_in_every_encoding() {
 }
 
 #[test]
+fn a_table_that_ends_with_its_only_letter_of_a_code_page_is_not_taken_for_torn() {
+    let table = b"client,op,start,end,ok,value\n0,write,1,2,true,cafe\n0,read,3,4,true,caf\xe9";
+    let error = read(table, &ReadOptions::default())
+        .unwrap_err()
+        .to_string();
+    assert!(error.starts_with("line 3"), "{error}");
+    assert_eq!(read(table, &named("windows-1252")).unwrap().events.len(), 4);
+}
+
+#[test]
 fn a_last_line_that_is_torn_within_a_character_is_dropped_with_a_warning() {
     for text in FILES {
         let whole = reads(text.as_bytes());
