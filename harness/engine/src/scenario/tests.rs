@@ -46,9 +46,9 @@ failed = 400
 
 #[test]
 fn a_system_is_read_as_it_is_written() {
-    let scenario = Scenario::from_toml(WHOLE).unwrap();
-    let again = toml::to_string(&scenario).unwrap();
-    assert_eq!(Scenario::from_toml(&again).unwrap(), scenario, "{again}");
+    let system = Scenario::from_toml(WHOLE).unwrap().system.unwrap();
+    let again = system.to_toml();
+    assert_eq!(toml::from_str(&again), Ok(system), "{again}");
 }
 
 /// Pairs of a text in [`WHOLE`] and the mistake that replaces it.
