@@ -13,7 +13,9 @@ mod system;
 
 pub(crate) use child::Child;
 pub(crate) use child::orphans::Orphans;
-pub(crate) use exec::{EXEC_SUBCOMMAND, has_become_its_program, path_of_host};
+#[cfg(any(target_os = "linux", test))]
+pub(crate) use exec::EXEC_SUBCOMMAND;
+pub(crate) use exec::{has_become_its_program, path_of_host};
 pub(crate) use output::catch_up;
 pub(crate) use port::ReservedPort;
 pub use spawner::Launcher;
