@@ -39,12 +39,21 @@ pub(super) fn content(machine: &mut Machine, call: &Call, path: &Path) -> Conten
         (Some(owner), ["stat"]) => stat(machine, owner),
         (Some(owner), ["status"]) => status(machine, owner),
         (Some(owner), ["fdinfo", descriptor]) => position_and_flags(owner, descriptor),
+        (Some(owner), ["syscall"]) => stopped_call(machine, owner),
         (Some(_), ["statm"]) => Some("4096 1024 0 0 0 0 0\n".to_owned()),
         (Some(_), ["mounts"]) => machine_file_text(machine, call, "mounts"),
         (Some(_), _) => None,
         (None, _) => machine_file_text(machine, call, &parts.join("/")),
     };
     text.map_or(Content::Absent, Content::Text)
+}
+
+/// The number of the call at which a thread is stopped, with zeros for its arguments and registers.
+fn stopped_call(machine: &Machine, thread: Tracee) -> Option<String> {
+    Some(match &machine.threads.get(&thread)?.call {
+        Some(call) => format!("{}{}\n", call.number, " 0x0".repeat(8)),
+        None => "running\n".to_owned(),
+    })
 }
 
 /// The lines of a descriptor's `fdinfo` that are the same in every repetition of a run.
