@@ -27,18 +27,16 @@ fn tables(systems: &[System]) -> Result<String> {
             page.add_bug(bug, &results);
         }
         page.newest.extend(newest_rows(system, &results));
-        page.plans.extend(plan_rows(system, &results));
     }
     Ok(page.to_markdown())
 }
 
-/// The rows of the page's four tables, and the numbers of bugs for its headline.
+/// The rows of the page's three tables, and the numbers of bugs for its headline.
 #[derive(Default)]
 struct ResultsPage {
     bugs: Vec<String>,
     obstacles: Vec<String>,
     newest: Vec<String>,
-    plans: Vec<String>,
     found: usize,
     unmeasured: usize,
 }
@@ -75,7 +73,7 @@ impl ResultsPage {
         let bugs_head = "bug | buggy → fixed | symptom | Testimony | lab | runs to find | fixed version | counts";
         let newest_head =
             "system | version | Testimony | lab | judged runs | unjudged | findings | remark";
-        let mut parts = vec![
+        let parts = [
             self.headline(),
             table(bugs_head, &self.bugs),
             "## What makes the other bugs hard".to_owned(),
@@ -83,34 +81,8 @@ impl ResultsPage {
             "## The newest tested releases".to_owned(),
             table(newest_head, &self.newest),
         ];
-
-        if !self.plans.is_empty() {
-            parts.extend([
-                "## Findings without a row".to_owned(),
-                "Each plan is shrunk, and begins with the command that replays it.".to_owned(),
-                table("system | version | finding | plan", &self.plans),
-            ]);
-        }
         parts.join("\n\n")
     }
-}
-
-fn plan_rows(system: &System, results: &Results) -> Vec<String> {
-    let mut rows = Vec::new();
-    for leg in &results.legs {
-        for finding in &leg.findings {
-            if let Some(plan) = finding.kept_plan() {
-                let link = format!("[{}](../{}/{plan})", finding.kind, system.name);
-                rows.push(row(&[
-                    system.title.clone(),
-                    leg.version.clone(),
-                    finding.what.clone(),
-                    link,
-                ]));
-            }
-        }
-    }
-    rows
 }
 
 /// Renders the table row that says whether a known bug was found, and how soon.
