@@ -74,7 +74,7 @@ struct OutcomeJson<T> {
 struct ConclusionJson<'a> {
     /// The finding in a sentence, or why there is no verdict. Of several findings it is the first.
     what: Option<&'a str>,
-    /// The warnings of the text and of stderr, such as why a pass is weak.
+    /// The warnings of the text and of stderr.
     warnings: Vec<String>,
     /// The next shell command to run, which prints JSON too. Null if nothing is left to do.
     next: Option<String>,
