@@ -45,7 +45,9 @@ pub struct Promises {
     pub guards_member_changes: bool,
     /// The supported settings under which the target replaces its leader soonest.
     pub quick_failover: BTreeMap<String, String>,
-    /// The same settings as the server has them by default.
+    /// The same settings as the server has them by default. Redis gives none: by default its
+    /// Sentinels may wait six minutes between two failovers (twice `failover-timeout` in
+    /// sentinel.conf), and a run would have to wait as long before it could judge the recovery.
     pub own_timeouts: BTreeMap<String, String>,
     /// How much longer a failover takes under `own_timeouts` than under `quick_failover`.
     pub own_failover_excess: Duration,

@@ -1,7 +1,8 @@
 //! A simulated run in rounds: each cuts some nodes off, has a chosen node elected, and disturbs it.
 //!
-//! The elections under changing cuts do most of the work. Each run has its own mix of the other
-//! steps and lacks some kinds, since one often cures the harm of another.
+//! The elections under changing cuts do most of the work, whereas a timed run spends its effort on
+//! the calls and heartbeats in between. Each run has its own mix of the other steps and lacks some
+//! kinds, since one often cures the harm of another.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
