@@ -151,6 +151,7 @@ const PARTS: &[(&str, &[Page])] = &[
             "pages/known-bugs/omnipaxos-lagging-replica",
             "pages/known-bugs/openraft-commit-without-quorum",
             "pages/known-bugs/openraft-forgotten-lease",
+            "pages/known-bugs/openraft-reused-log-id",
             "pages/known-bugs/openraft-deaf-leader",
             "pages/known-bugs/raft-io-stale-read",
             "pages/known-bugs/raft-io-changes-of-members",
