@@ -7,26 +7,39 @@ use testimony_report::RunOutcome;
 
 use crate::campaign::run_result::RunResult;
 
-/// The outcome and the seconds of each run that came to its end.
+/// The runs that came to their end.
 #[derive(Default)]
-pub(super) struct RunTimes(Mutex<Vec<(RunOutcome, f64)>>);
+pub(super) struct RunTimes {
+    runs: Mutex<Vec<TimedRun>>,
+}
+
+struct TimedRun {
+    outcome: RunOutcome,
+    seconds: f64,
+}
 
 impl RunTimes {
     pub(super) fn add(&self, run: &RunResult, seconds: f64) {
         if !run.is_unfinished {
-            let mut times = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            times.push((run.outcome, seconds));
+            let mut runs = self.runs.lock().unwrap_or_else(PoisonError::into_inner);
+            runs.push(TimedRun {
+                outcome: run.outcome,
+                seconds,
+            });
         }
     }
 
     /// The mean seconds of a pass. If there was none, the red runs have to tell, although in real
     /// time they end early.
     pub(super) fn of_a_pass(self, plan: &Plan) -> Option<f64> {
-        let times = self.0.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let runs = self
+            .runs
+            .into_inner()
+            .unwrap_or_else(PoisonError::into_inner);
         let mean_of = |outcome: RunOutcome| {
-            let alike = times.iter().filter(|(own, _)| *own == outcome);
+            let alike = runs.iter().filter(|run| run.outcome == outcome);
             let count = alike.clone().count();
-            (count > 0).then(|| alike.map(|(_, seconds)| seconds).sum::<f64>() / count as f64)
+            (count > 0).then(|| alike.map(|run| run.seconds).sum::<f64>() / count as f64)
         };
         if let Some(seconds) = mean_of(RunOutcome::Pass) {
             return Some(seconds);

@@ -14,6 +14,7 @@ use crate::campaign::repetition::occurrences::RunsWith;
 use crate::campaign::repetition::{Goal, Repetition, RerunResults};
 use crate::commands::args::ConfirmArguments;
 use crate::commands::terminal;
+use crate::files::run_folder::RunFolder;
 use crate::judge::decided_run::DecidedRun;
 use crate::judge::rate::Rate;
 use crate::running::planning::today::TodaysPlan;
@@ -110,18 +111,20 @@ impl<'a> ConfirmJson<'a> {
 }
 
 pub(crate) fn run(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
-    let red_run = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
     if arguments.fixed {
-        test_fix(red_run, arguments)
+        test_fix(arguments)
     } else {
-        measure(red_run, arguments)
+        measure(arguments)
     }
 }
 
 /// Measures how often a failed run fails again, adding to the counts that its folder stores.
-fn measure(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+fn measure(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    let folder = RunFolder::open(&arguments.run)?;
+    let decided = DecidedRun::load(folder, &arguments.repeating.limits)?;
+    let mut red_run = RedRun::of(&decided)?;
     let mut plan = planning::overridden(red_run.plan.clone(), &arguments.repeating.overrides)?;
-    let reruns = measuring::measure(&mut red_run, &mut plan, arguments)?;
+    let reruns = measuring::measure(&mut red_run, decided, &mut plan, arguments)?;
 
     let verdict = if reruns.rate.hits > 0 {
         reproduced(&red_run, &plan, &reruns)
@@ -229,7 +232,9 @@ fn remarks_on_rate(reruns: &RerunResults) -> String {
 /// Runs `confirm --fixed`: repeats the failed run's plan with the current scenario, until a
 /// violation shows or enough runs have passed to rule out the finding's old rate. Then the plan
 /// from before shrinking or narrowing has to pass too.
-fn test_fix(mut red_run: RedRun, arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+fn test_fix(arguments: &ConfirmArguments) -> Result<RunOutcome, Failure> {
+    let mut red_run = RedRun::open(&arguments.run, &arguments.repeating.limits)?;
+
     // A regression is named after the recorded plan, so look for it before the plan changes.
     let next_if_fixed = after_the_fix(&red_run);
     let plan_changes = update_to_current_scenario(&mut red_run.plan)?;

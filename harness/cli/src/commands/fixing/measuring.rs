@@ -7,6 +7,7 @@ use testimony_engine::Plan;
 use super::red_run::RedRun;
 use crate::campaign::repetition::{Goal, Repetition, RerunResults};
 use crate::commands::args::ConfirmArguments;
+use crate::judge::decided_run::DecidedRun;
 use crate::search::shrink::ShrinkOptions;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -21,6 +22,7 @@ const OWN_PLAN_PARTS: u32 = 6;
 /// `plan` have a narrower plan, if a fix of that one is proved sooner.
 pub(super) fn measure(
     red_run: &mut RedRun,
+    decided: DecidedRun,
     plan: &mut Plan,
     arguments: &ConfirmArguments,
 ) -> Result<RerunResults, Failure> {
@@ -37,7 +39,7 @@ pub(super) fn measure(
     }
     // An earlier command that has seen the finding has had its chance, so this one only measures.
     let narrowing = match stored_rate.hits {
-        0 => red_run.narrowing(plan, limits)?,
+        0 => red_run.narrowing(decided, plan)?,
         _ => None,
     };
     let Some(narrowing) = narrowing else {

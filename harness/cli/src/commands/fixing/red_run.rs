@@ -41,8 +41,11 @@ pub(super) struct RedRun {
 
 impl RedRun {
     pub(super) fn open(path: &Path, limits: &Limits) -> Result<Self, Failure> {
-        let folder = RunFolder::open(path)?;
-        let decided = DecidedRun::load(folder.clone(), limits)?;
+        RedRun::of(&DecidedRun::load(RunFolder::open(path)?, limits)?)
+    }
+
+    pub(super) fn of(decided: &DecidedRun) -> Result<Self, Failure> {
+        let folder = RunFolder::open(decided.folder())?;
         let report = decided.report();
         let found = report.signature().zip(report.cause());
         let (RunOutcome::Violation, Some((signature, (_, what)))) = (decided.outcome(), found)
@@ -54,7 +57,7 @@ impl RedRun {
         };
         let mut rates = Rates::read(&folder).map_err(Failure::usage)?;
         if rates.is_empty() {
-            rates.early_end = early_end(&decided, &signature);
+            rates.early_end = early_end(decided, &signature);
         }
         let own = decided.plan().clone();
         let (plan, wider) = match rates.narrowed_plan().map_err(Failure::usage)? {
@@ -64,7 +67,7 @@ impl RedRun {
         Ok(RedRun {
             plan,
             wider,
-            occurred: Occurrence::all_of(&decided),
+            occurred: Occurrence::all_of(decided),
             rates,
             signature,
             what,
@@ -76,13 +79,13 @@ impl RedRun {
     /// `None` if there is none, or the options change what is measured.
     pub(super) fn narrowing(
         &self,
+        decided: DecidedRun,
         plan: &Plan,
-        limits: &Limits,
     ) -> Result<Option<Narrowing>, Failure> {
         if !self.rates.allow_narrowing() || self.settings(plan) != Settings::default() {
             return Ok(None);
         }
-        Narrowing::around(DecidedRun::load(self.folder.clone(), limits)?, plan)
+        Narrowing::around(decided, plan)
     }
 
     /// The same finding with a narrower plan, of which no run is counted yet.
