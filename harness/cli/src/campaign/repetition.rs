@@ -43,7 +43,7 @@ use crate::shell::limits::Limits;
 use crate::shell::stopwatch::Stopwatch;
 use occurrences::{Occurrences, RunsWith};
 use race_search::RaceSearch;
-use run_times::RunTimes;
+use run_times::{RunTimes, TimedRun};
 
 /// How many runs may test nothing before the repetition gives up.
 const UNTESTED_SPARE: u64 = 3;
@@ -141,8 +141,7 @@ impl Repetition<'_> {
     /// may only have moved the finding away from the few calls that are left in that, or have made
     /// the system refuse them all. Returns the runs, and how many of them have to pass.
     pub(crate) fn beside_shrunk_plan(&self, passes: u64) -> Result<(RerunResults, u64), Failure> {
-        let most = UNSHRUNK_PASSES_MAX[usize::from(self.plan.lab_kind().row().repeatable)];
-        let passes = passes.div_ceil(WHOLE_RUNS_APART).min(most);
+        let passes = passes_of_original(self.plan, passes);
         let runs = counted(passes, "run");
         console::progress(&format!("trying the original plan: {runs}"));
         let reruns = self.until_reached_or_hopeless(Goal::Passes(passes))?;
@@ -172,13 +171,28 @@ impl Repetition<'_> {
             let run = self.run_once(id, goal, &race_search, &|plan| {
                 workers.perform_until(id, plan, &stop_request)
             })?;
-            times.add(&run, watch.seconds());
+            if !run.is_unfinished {
+                times.add(TimedRun {
+                    outcome: run.outcome,
+                    seconds: watch.seconds(),
+                    planned: self.planned_seconds(id.seed),
+                });
+            }
             Ok(run)
         };
         let mut reruns = self.run_batches(&mut sweep, goal, &make_run)?;
-        let jobs = sweep.jobs.count as f64;
-        reruns.seconds_per_pass = times.of_a_pass(self.plan).map(|seconds| seconds / jobs);
+
+        let each_length = (0..WHOLE_RUNS_APART).map(|number| self.planned_seconds(number));
+        let planned = each_length.sum::<f64>() / WHOLE_RUNS_APART as f64;
+        let of_a_pass = times.of_a_pass(planned, !self.plan.lab_kind().row().repeatable);
+        reruns.seconds_per_pass = of_a_pass.map(|seconds| seconds / sweep.jobs.count as f64);
         Ok(reruns)
+    }
+
+    /// For how long the run with this number calls the nodes.
+    fn planned_seconds(&self, number: u64) -> f64 {
+        let plan = self.plan_of(number);
+        (plan.warm_up + plan.time).as_secs_f64()
     }
 
     /// A runner that records its runs in `folder` without announcing them.
@@ -533,6 +547,12 @@ impl RerunResults {
     pub(crate) fn is_hopeless(&self) -> bool {
         self.untested > UNTESTED_SPARE + self.made / UNTESTED_SHARE
     }
+}
+
+/// How often the `original` plan has to pass, beside so many `passes` of a shrunk or narrower one.
+pub(crate) fn passes_of_original(original: &Plan, passes: u64) -> u64 {
+    let most = UNSHRUNK_PASSES_MAX[usize::from(original.lab_kind().row().repeatable)];
+    passes.div_ceil(WHOLE_RUNS_APART).min(most)
 }
 
 /// Deletes the folder of a run that does not count.

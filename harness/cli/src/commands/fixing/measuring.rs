@@ -5,7 +5,7 @@ use std::time::Duration;
 use testimony_engine::Plan;
 
 use super::red_run::RedRun;
-use crate::campaign::repetition::{Goal, Repetition, RerunResults};
+use crate::campaign::repetition::{Goal, Repetition, RerunResults, passes_of_original};
 use crate::commands::args::ConfirmArguments;
 use crate::judge::decided_run::DecidedRun;
 use crate::search::shrink::ShrinkOptions;
@@ -70,9 +70,17 @@ pub(super) fn measure(
             trial.until_reached_or_hopeless(Goal::Rate(narrowed.measured(&narrower).rate))?;
         narrowed.count(&narrower, &trial);
 
-        let before = red_run.measured(plan).seconds_of_proof();
-        let after = narrowed.measured(&narrower).seconds_of_proof();
-        let is_sooner = after.is_some_and(|after| after < before.unwrap_or(f64::INFINITY));
+        // The run's own plan still has to pass, which a shrunk run's original has to either way.
+        let own = red_run.measured(plan);
+        let narrow = narrowed.measured(&narrower);
+        let mut to_beat = own.seconds_of_proof().unwrap_or(f64::INFINITY);
+        if !plan.keys.shrunk {
+            let passes = passes_of_original(plan, narrow.rate.passes_needed().unwrap_or_default());
+            to_beat -= passes as f64 * own.seconds_per_pass.unwrap_or_default();
+        }
+        let is_sooner = narrow
+            .seconds_of_proof()
+            .is_some_and(|after| after < to_beat);
         if is_sooner && !trial.is_hopeless() {
             narrowed.store()?;
             *red_run = narrowed;

@@ -57,7 +57,7 @@ pub(super) struct Measured {
     pub(super) runs_with: Option<RunsWith>,
     /// See [`RerunResults::seconds_per_pass`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    seconds_per_pass: Option<f64>,
+    pub(super) seconds_per_pass: Option<f64>,
 }
 
 /// What `--set` and `--program` have changed of a run's plan. Secrets are left out.
