@@ -75,7 +75,7 @@ impl Scene {
         sentences
     }
 
-    /// Names an operation that may have no row: `p1's write k=3 (6.100 s)`.
+    /// Names an operation that may have no row: `p1's write k=3 (called at 6.100 s)`.
     fn name(&self, operation: &Shown) -> String {
         let label = match operation.outcome {
             Outcome::Completed(_) => operation.label(VALUE_MAX),
@@ -83,11 +83,14 @@ impl Scene {
         };
         let (called, _) = self.span(operation);
         let has_time = operation.from.is_some() && self.is_timed();
-        let unit = if has_time { " s" } else { "" };
-        phrase::printable(&format!(
-            "p{}'s {label} ({called}{unit})",
-            operation.process
-        ))
+
+        // The story above gives the times of answers, so a bare time would be taken for one.
+        let when = if has_time {
+            format!("called at {called} s")
+        } else {
+            called
+        };
+        phrase::printable(&format!("p{}'s {label} ({when})", operation.process))
     }
 }
 
