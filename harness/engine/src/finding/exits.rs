@@ -5,7 +5,9 @@ use std::fmt;
 use std::time::Duration;
 
 use super::faults::{Faults, reaches, removes};
-use super::output::{gist, is_panic, is_request_line, printable, reason, without_numbers};
+use super::output::{
+    cause_behind_reason, gist, is_panic, is_request_line, printable, reason, without_numbers,
+};
 use super::record::{Finding, FindingKind, Symptom, listed};
 use super::rules::{ExpectedExit, FindingRules};
 use crate::cluster::node::NodeName;
@@ -354,9 +356,11 @@ fn sentence(nodes: &[NodeName], exits: &[&Ended]) -> String {
     }
 
     let ended = describe_ending(nodes, first.occasion);
-    match (common_reason(exits), first.exit) {
-        (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit})."),
-        (Some(reason), None) => format!("{ended}: {reason}."),
+    let cause = common_words(exits, cause_behind_reason);
+    let behind = cause.map_or_default(|cause| format!(", caused by {cause}"));
+    match (common_words(exits, reason), first.exit) {
+        (Some(reason), Some(exit)) => format!("{ended}: {reason} ({exit}){behind}."),
+        (Some(reason), None) => format!("{ended}: {reason}{behind}."),
         (None, Some(exit)) => format!("{ended} with {exit} and logged no reason."),
         (None, None) => format!("{ended}."),
     }
@@ -378,11 +382,11 @@ fn describe_ending(nodes: &[NodeName], occasion: Option<Occasion>) -> String {
     format!("{} ended by {pronoun}{when}", listed(nodes))
 }
 
-/// The reason that the logs give for exits with one cause, without its numbers if those differ.
-fn common_reason(exits: &[&Ended]) -> Option<String> {
-    let mut reasons = exits.iter().filter_map(|ended| reason(&ended.lines));
-    let first = reasons.next()?;
-    if reasons.all(|other| other == first) {
+/// What `pick` takes from the logs of exits with one cause, without its numbers if those differ.
+fn common_words(exits: &[&Ended], pick: fn(&[String]) -> Option<String>) -> Option<String> {
+    let mut picked = exits.iter().filter_map(|ended| pick(&ended.lines));
+    let first = picked.next()?;
+    if picked.all(|other| other == first) {
         Some(first)
     } else {
         Some(without_numbers(&first))

@@ -348,6 +348,13 @@ fn innermost_message(lines: &[String]) -> Option<&str> {
     Some(&pairs.rfind(|pair| is_fatal(&pair[0]) && pair[0].ends_with(':'))?[1])
 }
 
+/// The innermost message in these log lines, if their [`reason`] lacks it.
+pub(super) fn cause_behind_reason(lines: &[String]) -> Option<String> {
+    let inner = shortened(innermost_message(lines)?, CAUSE_MAX);
+    let is_told = reason(lines)?.contains(inner.trim_end_matches('.'));
+    (!is_told).then_some(inner)
+}
+
 /// The reason for an exit in these log lines, shortened and without numbers, which vary between
 /// runs. Stored runs depend on its length. The innermost message follows if the reason lacks it.
 pub(super) fn gist(lines: &[String]) -> Option<String> {
@@ -592,6 +599,13 @@ mod tests {
             let (outer, _) = one.split_once(" > ").unwrap();
             assert!(signature::is_within(&other, outer), "{other}");
         }
+    }
+
+    #[test]
+    fn a_long_message_of_a_panic_is_not_told_again_as_its_cause() {
+        let message = "no leader ".repeat(50);
+        let lines = last_lines(&format!("thread 'main' panicked at log.rs:2:5:\n{message}"));
+        assert_eq!(cause_behind_reason(&lines), None);
     }
 
     #[test]

@@ -68,6 +68,19 @@ fn exit(monitor: &mut Monitor, time: u64, node: u32, code: i32, log: &str) {
 }
 
 #[test]
+fn a_crash_names_the_error_behind_the_one_that_ended_the_node() {
+    let mut monitor = usual();
+    let head = "Traceback (most recent call last):\n  File \"kv.py\", line 1, in f";
+    let link = "The above exception was the direct cause of the following exception:";
+    let log = format!("{head}\nValueError: torn\n\n{link}\n\n{head}\nRuntimeError: no start");
+    exit(&mut monitor, 3, 3, 1, &log);
+    assert_eq!(
+        monitor.findings()[0].text,
+        "n3 ended by itself: RuntimeError: no start (exit code 1), caused by ValueError: torn."
+    );
+}
+
+#[test]
 fn nodes_that_ended_alike_share_a_finding_and_its_cause() {
     let mut monitor = usual();
     exit(&mut monitor, 3, 3, 1, "Traceback\n  x.pop()\nKeyError: 71");
