@@ -8,6 +8,7 @@ use super::red_run::RedRun;
 use crate::campaign::repetition::{Goal, Repetition, RerunResults, passes_of_original};
 use crate::commands::args::ConfirmArguments;
 use crate::judge::decided_run::DecidedRun;
+use crate::judge::rate::Rate;
 use crate::search::shrink::ShrinkOptions;
 use crate::shell::failure::Failure;
 use crate::shell::stopwatch::Stopwatch;
@@ -45,7 +46,13 @@ pub(super) fn measure(
     let Some(narrowing) = narrowing else {
         return add_runs(red_run, plan, time, arguments);
     };
-    let mut reruns = add_runs(red_run, plan, time / OWN_PLAN_PARTS, arguments)?;
+    let own_time = time / OWN_PLAN_PARTS;
+    console::progress(&format!(
+        "the run's own plan gets the first {:.0} s of at most {:.0} s",
+        own_time.as_secs_f64(),
+        time.as_secs_f64()
+    ));
+    let mut reruns = add_runs(red_run, plan, own_time, arguments)?;
     if is_over(&reruns) {
         return Ok(reruns);
     }
@@ -93,6 +100,14 @@ pub(super) fn measure(
         return Ok(reruns);
     }
 
+    let which = match red_run.wider {
+        Some(_) => "the narrower plan",
+        None => "the run's own plan",
+    };
+    let Rate { hits, runs } = reruns.rate;
+    console::progress(&format!(
+        "adding further runs to the {hits} of {runs} of {which}"
+    ));
     let mut last = add_runs(red_run, plan, watch.left_of(time), arguments)?;
     last.add_remarks_of(reruns);
     Ok(last)
@@ -125,14 +140,14 @@ fn repetition<'a>(
     }
 }
 
-/// The faults of a narrowed plan and their time, such as "only kill-all, for 6 s".
+/// The faults of a narrowed plan and their time, such as "only kill-all and a length of 6 s".
 pub(super) fn in_words(plan: &Plan) -> String {
     let mut kinds = Vec::from_iter(plan.fault_kinds().map(|kind| kind.name()));
     kinds.sort_unstable();
     kinds.dedup();
     let seconds = plan.time.as_secs_f64();
     if kinds.is_empty() {
-        return format!("no fault, for {seconds:.0} s");
+        return format!("no fault and a length of {seconds:.0} s");
     }
-    format!("only {}, for {seconds:.0} s", kinds.join(", "))
+    format!("only {} and a length of {seconds:.0} s", kinds.join(", "))
 }
