@@ -63,7 +63,8 @@ fn a_report_names_a_vanished_value_and_the_updates_that_may_have_done_the_harm()
     };
     let calls = "2,put,k,3,20,60,timeout\n3,get,k,2,30,40,ok\n3,get,k,null,70,80,ok\n";
     check(calls).says(&[
-        "The value vanished between p3's read k → 2 (called at 0.030 s) and p3's read k → null",
+        "The value vanished between p3's read k → 2 (called at 0.030 s) and p3's read k → null \
+         (called at 0.070 s).",
         "Meanwhile, p2's write k=3 (called at 0.020 s) got no answer.",
     ]);
 
