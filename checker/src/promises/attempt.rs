@@ -13,7 +13,7 @@ use crate::spec::budget::Budget;
 use crate::spec::decode::{Decode, is_pure, key_of};
 use crate::spec::operations::{Recorded, answer, ranked, unanswered};
 use crate::spec::values::items;
-use crate::spec::verdict::Reason;
+use crate::spec::verdict::{Reason, Verdict, Witness};
 
 /// Visits to an operation or an edge that count as one step of a budget.
 const VISITS_PER_STEP: u64 = 64;
@@ -68,7 +68,7 @@ pub(super) struct Attempt<'a> {
     pub(super) slack: Moment,
     budget: Budget,
     visits: Cell<u64>,
-    bytes: Cell<u64>,
+    bytes: Cell<usize>,
 }
 
 impl<'a> Attempt<'a> {
@@ -130,7 +130,12 @@ impl<'a> Attempt<'a> {
 
     /// Charges the budget for `bytes` of memory.
     pub(super) fn store(&self, bytes: usize) {
-        self.bytes.set(self.bytes.get() + bytes as u64);
+        self.bytes.set(self.bytes.get() + bytes);
+    }
+
+    /// The memory that has been charged so far.
+    pub(super) fn stored(&self) -> usize {
+        self.bytes.get()
     }
 
     /// Fails if the stop flag is raised, or the attempt has used up its steps or its memory.
@@ -139,7 +144,7 @@ impl<'a> Attempt<'a> {
             Err(Reason::Stopped)
         } else if self.steps() > self.budget.steps {
             Err(Reason::Steps)
-        } else if self.bytes.get() > self.budget.bytes {
+        } else if self.stored() as u64 > self.budget.bytes {
             Err(Reason::Bytes)
         } else {
             Ok(())
@@ -150,7 +155,7 @@ impl<'a> Attempt<'a> {
     pub(super) fn limits(&self) -> Limits<'_> {
         Limits {
             steps: self.budget.steps.saturating_sub(self.steps()),
-            bytes: self.budget.bytes.saturating_sub(self.bytes.get()),
+            bytes: self.budget.bytes.saturating_sub(self.stored() as u64),
             budget: &self.budget,
         }
     }
@@ -159,6 +164,25 @@ impl<'a> Attempt<'a> {
         let decision = decide_recorded(self.model, self.initial, history, &self.budget);
         self.spend(decision.steps());
         decision
+    }
+
+    /// Looks for a linearization, and charges the steps to `total`. The error is `None` if there is
+    /// none, and else says why the search gave up.
+    pub(super) fn witness(
+        &self,
+        history: &RecordedHistory,
+        total: &Attempt<'_>,
+    ) -> Result<Witness, Option<Reason>> {
+        let decision = self.linearize(history);
+        total.spend(decision.steps());
+        if decision.is_illegal() {
+            return Err(None);
+        }
+        match decision.conclude().verdict {
+            Verdict::Linearizable(witness) => Ok(witness),
+            Verdict::Undecided(why) => Err(Some(why.reason)),
+            Verdict::Illegal(_) => Err(None),
+        }
     }
 
     /// For each operation, whether it may have changed its object.

@@ -3,33 +3,23 @@
 use std::time::Duration;
 
 use rustc_hash::FxHashSet;
-use testimony_core::{Position, Promise, RecordedHistory};
+use testimony_core::{Promise, RecordedHistory};
 
 use super::attempt::{Attempt, Failure, Suspects};
 use super::joint::{self, Pair};
-use super::{delivery, timed, views};
-use crate::sorting::Sorting;
+use super::views::{self, Groundwork};
+use super::{Inquiry, delivery, timed};
 use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
 use crate::spec::verdict::{Counterexample, Reason, Verdict, Witness};
-
-/// When an operation probably took effect. This only guides the search.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct LikelyMoment {
-    /// A position in the whole history.
-    pub(super) position: Position,
-    /// Breaks ties between operations that probably took effect at the same position.
-    pub(super) rank: u32,
-}
-
-/// The index of each operation's invocation with its likely moment, sorted by index.
-pub(super) type Moments = Vec<(u64, LikelyMoment)>;
 
 /// A promise, and how to decide it.
 #[derive(Clone, Copy)]
 pub(super) struct Decider<'a> {
     pub(super) promise: Promise,
-    pub(super) moments: &'a Moments,
+    pub(super) inquiry: &'a Inquiry<'a>,
+    /// What is shared with the other promises, if the history to decide is a part of the inquiry's.
+    pub(super) groundwork: Option<&'a Groundwork>,
     /// Whether to find the operations behind a violation even if that needs a run of the shrinker.
     pub(super) wants_explanation: bool,
 }
@@ -58,7 +48,7 @@ impl Decider<'_> {
             promise if promise.is_of_delivery() => delivery::decide(attempt, promise, history),
             Promise::Stale(lag) => self.stale(attempt, history, lag),
             Promise::Lease(lease) => self.leased(attempt, history, lease),
-            promise => views::decide(attempt, promise, all, &self.likely_order(all), None),
+            _ => self.find_views(attempt, all, None),
         }
     }
 
@@ -86,15 +76,21 @@ impl Decider<'_> {
         decided
     }
 
-    fn likely_order(self, all: &[Recorded]) -> Vec<u32> {
-        let mut order: Vec<u32> = (0..narrow(all.len())).collect();
-        order.order_by(|&op| {
-            let index = all[op as usize].call.index;
-            let place = self.moments.partition_point(|&(other, _)| other < index);
-            let (_, LikelyMoment { position, rank }) = self.moments[place];
-            u64::from(position) << 32 | u64::from(rank)
-        });
-        order
+    /// Searches for views. The `pairs`, if given, replace the order of sessions.
+    fn find_views(
+        self,
+        attempt: &Attempt<'_>,
+        all: &[Recorded],
+        pairs: Option<&[Pair]>,
+    ) -> Result<(), Failure> {
+        let promise = match pairs {
+            Some(_) => Promise::Sequential,
+            None => self.promise,
+        };
+        let fresh = Groundwork::default();
+        let groundwork = self.groundwork.unwrap_or(&fresh);
+        let likely_order = || self.inquiry.likely_order(all);
+        views::decide(attempt, promise, all, groundwork, &likely_order, pairs)
     }
 
     /// Whether one order keeps these pairs and explains every answer, as the witness does.
@@ -108,8 +104,7 @@ impl Decider<'_> {
         if joint::merges(all, witness, pairs) {
             return Ok(());
         }
-        let order = self.likely_order(all);
-        views::decide(attempt, Promise::Sequential, all, &order, Some(pairs))
+        self.find_views(attempt, all, Some(pairs))
     }
 
     /// Decides bounded staleness: linearizes the history with its reads backdated by `lag`.

@@ -12,34 +12,35 @@ mod decide;
 mod delivery;
 pub(crate) mod guarantees;
 mod joint;
+mod likely;
 pub mod losses;
 mod needs;
 pub mod one_pass;
 mod shrink;
+mod standings;
 mod timed;
 mod views;
 mod words;
 
 use std::borrow::Cow;
-use std::cell::{Cell, RefCell};
-use std::time::Duration;
+use std::cell::{Cell, OnceCell, RefCell};
+use std::rc::Rc;
 
-use rustc_hash::FxHashMap;
-use testimony_core::{
-    CompactHistory, Contents, Model, Position, Promise, RecordedHistory, Recording, Value,
-};
+use testimony_core::{CompactHistory, Model, Promise, RecordedHistory, Recording, Value};
 
 use crate::entry::check_recorded;
 use crate::shrink::unshrunk_with_headline;
-use crate::sorting::{Sorting, sorted_once};
+use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
 use crate::spec::operations::Recorded;
 use crate::spec::partition::malformed;
 use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Reason, Standing, Verdict, Witness};
 use attempt::{Attempt, Failure, Suspects, by_key, counts, excerpt};
-use decide::{Decider, LikelyMoment, Moments};
+use decide::Decider;
 pub use delivery::{Undelivered, undelivered};
+use likely::Moments;
 use one_pass::Circumstances;
+use views::Groundwork;
 use views::rules::spans_keys;
 pub use words::meaning;
 
@@ -89,7 +90,13 @@ pub struct Inquiry<'a> {
     whole_history: RecordedHistory,
     keys: Vec<KeyPart>,
     witness: Witness,
-    likely_effect_times: Moments,
+    /// Only a search for views needs them.
+    likely_effect_times: OnceCell<Moments>,
+    /// What was worked out about the part that was judged last, with the number of its key's first
+    /// operation. Keeping that for all keys would double the memory.
+    groundwork: RefCell<(Option<u32>, Rc<Groundwork>)>,
+    /// A short counterexample, and the promise that it was cut out for.
+    counterexample: OnceCell<(Promise, RecordedHistory)>,
     cached_verdicts: RefCell<Vec<(Promise, Standing)>>,
     /// Whether an answer was found that no choice of updates gives.
     has_impossible_answer: Cell<bool>,
@@ -159,36 +166,9 @@ fn shared_context<'a>(
     Attempt::new(model, initial, single_threaded).with_clock_error(clock_error)
 }
 
-/// The next stronger promise, if it implies this one.
-fn stronger(promise: Promise) -> Option<Promise> {
-    match promise {
-        Promise::Causal => Some(Promise::Sequential),
-        Promise::MonotonicWrites | Promise::WritesFollowReads => Some(Promise::Causal),
-        _ => None,
-    }
-}
-
 /// The result of deciding a promise. A failure comes with its key, or with `None` if it concerns
 /// the whole history.
 type Attempted<'h> = Result<(), (Failure, Option<&'h KeyPart>)>;
-
-/// Lets each operation of `likely_order` take effect as early as its call and its predecessors
-/// allow. Both maps are keyed by the index of an operation's invocation.
-fn assign_earliest_moments(
-    likely_order: &Witness,
-    calls: &FxHashMap<u64, Position>,
-    moments: &mut FxHashMap<u64, LikelyMoment>,
-) {
-    let order = likely_order
-        .partitions
-        .iter()
-        .flat_map(|partition| &partition.order);
-    let mut position = 0;
-    for (rank, index) in (0..).zip(order) {
-        position = calls[index].max(position);
-        moments.insert(*index, LikelyMoment { position, rank });
-    }
-}
 
 /// How many steps each part of a history gets in one round of attempts.
 #[derive(Clone, Copy)]
@@ -274,7 +254,9 @@ impl<'a> Inquiry<'a> {
             // The checks fill in these results.
             keys: Vec::new(),
             witness: Witness::default(),
-            likely_effect_times: Moments::default(),
+            likely_effect_times: OnceCell::new(),
+            groundwork: RefCell::default(),
+            counterexample: OnceCell::new(),
             cached_verdicts: RefCell::default(),
             has_impossible_answer: Cell::new(false),
             is_stopped: false,
@@ -295,8 +277,6 @@ impl<'a> Inquiry<'a> {
             self.add_key(key);
         }
 
-        // The deciders look the moments up by a binary search.
-        self.likely_effect_times.sort_unstable();
         self.witness
             .partitions
             .order_by_key(|partition| partition.key.clone());
@@ -316,103 +296,53 @@ impl<'a> Inquiry<'a> {
     /// The history of a key, or the whole one. Keeping those of the keys would double the memory.
     fn part(&self, key: Option<&KeyPart>) -> Cow<'_, RecordedHistory> {
         match key {
-            Some(key) => Cow::Owned(excerpt(self.select(&key.numbers))),
-            None => Cow::Borrowed(&self.whole_history),
+            Some(key) if !self.is_whole(key) => Cow::Owned(excerpt(self.select(&key.numbers))),
+            _ => Cow::Borrowed(&self.whole_history),
         }
+    }
+
+    fn is_whole(&self, key: &KeyPart) -> bool {
+        key.numbers.len() == self.whole_history.operations().len()
+    }
+
+    /// What the promises have worked out so far about a key, or about the whole history.
+    fn groundwork(&self, key: Option<&KeyPart>) -> Rc<Groundwork> {
+        let wanted = key
+            .filter(|key| !self.is_whole(key))
+            .map(|key| key.numbers[0]);
+        let (part, groundwork) = &mut *self.groundwork.borrow_mut();
+        if *part != wanted {
+            *part = wanted;
+            *groundwork = Rc::default();
+        }
+        Rc::clone(groundwork)
     }
 
     /// Tries briefly to linearize the key whose operations have these `numbers`, and stores the
     /// result.
     fn add_key(&mut self, numbers: Vec<u32>) {
-        let key_history = excerpt(self.select(&numbers));
+        let mut key = KeyPart {
+            numbers,
+            is_linearizable: false,
+        };
+        let history = self.part(Some(&key));
 
         // The mutex model has no renewals, so a key with a lease renewal cannot be linearized.
-        let has_renewals = key_history.operations().iter().any(timed::is_renewal);
-        let witness = if has_renewals {
-            None
-        } else {
-            self.linearize(&key_history)
-        };
-
-        // Give the searches for weaker promises a good order to start from.
-        let likely_order = witness
-            .clone()
-            .or_else(|| self.order_of_updates(&key_history));
-        self.estimate_moments(&numbers, likely_order.as_ref());
-
-        self.keys.push(KeyPart {
-            numbers,
-            is_linearizable: witness.is_some(),
-        });
-        if let Some(witness) = witness {
-            self.witness.partitions.extend(witness.partitions);
-        }
-    }
-
-    /// Records when each of these operations probably took effect: as early as `likely_order`
-    /// allows if it is part of that, and otherwise at its return.
-    fn estimate_moments(&mut self, numbers: &[u32], likely_order: Option<&Witness>) {
-        let mut calls: FxHashMap<u64, Position> = FxHashMap::default();
-        let mut moments = FxHashMap::default();
-        for &number in numbers {
-            let op = &self.whole_history.operations()[number as usize];
-            let position = op.returned.unwrap_or(Position::MAX);
-            calls.insert(op.call.index, op.called);
-            moments.insert(op.call.index, LikelyMoment { position, rank: 0 });
-        }
-        if let Some(likely_order) = likely_order {
-            assign_earliest_moments(likely_order, &calls, &mut moments);
-        }
-        self.likely_effect_times.extend(moments);
-    }
-
-    /// A linearization of the updates alone of a counter or a log, to guide the search. Most weak
-    /// systems still linearize their updates, and a search over sums hardly finds that order.
-    fn order_of_updates(&mut self, key: &RecordedHistory) -> Option<Witness> {
-        Promise::Sequential.fitting(self.context.model).ok()?;
-        if !matches!(
-            self.context.model.contents(),
-            Contents::Number | Contents::Sequence
-        ) {
-            return None;
-        }
-        let lagging = timed::backdated(&self.context, key, Duration::MAX).ok();
-        let all = key
-            .operations()
-            .iter()
-            .zip(self.context.update_flags(key.operations()));
-        let updates = all.filter(|&(_, is_update)| is_update);
-        let updates = excerpt(updates.map(|(op, _)| op.clone()).collect());
-        let mut witness = lagging
-            .iter()
-            .chain([&updates])
-            .find_map(|history| self.linearize(history))?;
-        let updates = sorted_once(updates.operations().iter().map(|op| op.call.index));
-        witness
-            .partitions
-            .first_mut()?
-            .order
-            .retain(|index| updates.binary_search(index).is_ok());
-        Some(witness)
-    }
-
-    fn linearize(&mut self, key: &RecordedHistory) -> Option<Witness> {
-        let decision = self.context.briefly(key).linearize(key);
-        self.context.spend(decision.steps());
-        if decision.is_illegal() {
-            return None;
-        }
-        match decision.conclude().verdict {
-            Verdict::Linearizable(witness) => return Some(witness),
-            Verdict::Undecided(Exhausted {
-                reason: Reason::NotCovered(problem),
-                ..
-            }) => {
-                self.problem = Some(problem);
+        if !history.operations().iter().any(timed::is_renewal) {
+            match self
+                .context
+                .briefly(&history)
+                .witness(&history, &self.context)
+            {
+                Ok(witness) => {
+                    key.is_linearizable = true;
+                    self.witness.partitions.extend(witness.partitions);
+                }
+                Err(Some(Reason::NotCovered(problem))) => self.problem = Some(problem),
+                Err(_) => {}
             }
-            _ => {}
         }
-        None
+        self.keys.push(key);
     }
 
     fn is_linearizable(&self) -> bool {
@@ -442,6 +372,15 @@ impl<'a> Inquiry<'a> {
         self.conclude(promise, self.find(promise, PromiseRole::Requested))
     }
 
+    /// Whether a brief attempt finds the promise violated. It saves the work of explaining that.
+    pub fn is_plainly_violated(&self, promise: Promise) -> bool {
+        !one_pass::covers(promise)
+            && matches!(
+                self.find(promise, PromiseRole::Supplementary),
+                Err((Failure::Broken(_), _))
+            )
+    }
+
     /// If every key is linearizable: whether one order of all keys also keeps the calls of a client
     /// in order where the clock does not. The search is brief, and may end undecided.
     pub fn across_keys(&self) -> Option<Judgement> {
@@ -462,9 +401,7 @@ impl<'a> Inquiry<'a> {
                 steps: self.context.steps(),
                 ..Exhausted::because(reason)
             }),
-            Err((Failure::Broken(suspects), key)) => {
-                self.explain_violation(promise, &self.part(key), suspects)
-            }
+            Err((Failure::Broken(suspects), key)) => self.explain_violation(promise, key, suspects),
         };
 
         Judgement {
@@ -477,14 +414,20 @@ impl<'a> Inquiry<'a> {
         }
     }
 
-    /// Shrinks a `part` that breaks the promise to a few operations, and explains them in words.
+    /// Shrinks a key, or the whole history, that breaks the promise to a few operations, and
+    /// explains them in words.
     fn explain_violation(
         &self,
         promise: Promise,
-        part: &RecordedHistory,
+        key: Option<&KeyPart>,
         suspects: Suspects,
     ) -> Verdict {
-        let decider = self.decider(promise);
+        let part = &*self.part(key);
+        let groundwork = self.groundwork(key);
+        let decider = Decider {
+            groundwork: Some(&groundwork),
+            ..self.decider(promise)
+        };
         let all = part.operations();
         if let Some(bytes) = shrink::bytes_if_lacking(&self.context, decider, all, &suspects) {
             let shown = suspects.operations.iter().rev().take(UNSHRUNK_SHOWN).rev();
@@ -494,90 +437,17 @@ impl<'a> Inquiry<'a> {
             return unshrunk_with_headline(&headline, shown, key, all.len(), bytes);
         }
         let shrunk = shrink::shrink(&self.context, decider, part, suspects);
+        self.keep_counterexample(promise, &shrunk.history);
         let counterexample = words::counterexample(&self.context, promise, shrunk, part);
         Verdict::Illegal(Box::new(counterexample))
-    }
-
-    /// How the promises other than `asked` stand after a brief attempt, stronger ones first. Of the
-    /// staleness bounds 1 ms, 10 ms, ... 100 s it gives the last broken and the first kept.
-    pub fn others(&self, asked: Promise) -> Vec<(Promise, Standing)> {
-        // The search across all keys may take what time is left, so the cheap promises go first.
-        let mut cheap = Vec::from_iter(Promise::all_for(self.context.model));
-        cheap.retain(|&promise| !spans_keys(promise) && stronger(promise).is_none());
-        self.standings(cheap, asked);
-        self.standings(Promise::all_for(self.context.model), asked)
-    }
-
-    fn standings(
-        &self,
-        promises: impl IntoIterator<Item = Promise>,
-        asked: Promise,
-    ) -> Vec<(Promise, Standing)> {
-        let standing = |promise| (promise, self.standing(promise));
-        let mut others = Vec::new();
-        for promise in promises {
-            match promise {
-                Promise::Stale(_) if !self.is_linearizable() => {
-                    let bounds = (0..6).map(|power| Duration::from_millis(10_u64.pow(power)));
-                    let mut bounds = bounds.map(Promise::Stale).map(standing).peekable();
-                    others.extend(
-                        std::iter::from_fn(|| {
-                            bounds.next_if(|&(_, found)| found == Standing::Violated)
-                        })
-                        .last(),
-                    );
-                    others.extend(bounds.next().filter(|&(_, found)| found == Standing::Holds));
-                }
-                Promise::Stale(_) | Promise::Lease(_) => {}
-                _ if promise == asked || promise == Promise::AtLeastOnceAcked => {}
-                _ if one_pass::covers(promise) => {}
-                _ => others.push(standing(promise)),
-            }
-        }
-        others.retain(|&(promise, _)| promise != asked);
-        others
-    }
-
-    fn standing(&self, promise: Promise) -> Standing {
-        let known = self
-            .cached_verdicts
-            .borrow()
-            .iter()
-            .rfind(|&&(known, _)| known == promise)
-            .copied();
-        match known {
-            Some((_, standing)) => standing,
-            None if self.has_impossible_answer.get() => Standing::Violated,
-            None if self.stronger_promise_holds(promise) => Standing::Holds,
-            None => self.note(promise, &self.find(promise, PromiseRole::Supplementary)),
-        }
-    }
-
-    /// Remembers how a promise stands, and returns that standing.
-    fn note(&self, promise: Promise, found: &Attempted<'_>) -> Standing {
-        let standing = match found {
-            Ok(()) => Standing::Holds,
-            Err((Failure::Broken(suspects), _)) => {
-                self.has_impossible_answer
-                    .update(|before| before || suspects.is_impossible);
-                Standing::Violated
-            }
-            Err((Failure::Undecided(_), _)) => Standing::Undecided,
-        };
-        self.cached_verdicts.borrow_mut().push((promise, standing));
-        standing
-    }
-
-    /// Whether a stronger promise holds.
-    fn stronger_promise_holds(&self, promise: Promise) -> bool {
-        stronger(promise).is_some_and(|stronger| self.standing(stronger) == Standing::Holds)
     }
 
     /// A decider that spends no extra work on explaining a violation.
     fn decider(&self, promise: Promise) -> Decider<'_> {
         Decider {
             promise,
-            moments: &self.likely_effect_times,
+            inquiry: self,
+            groundwork: None,
             wants_explanation: false,
         }
     }
@@ -690,7 +560,7 @@ impl<'a> Inquiry<'a> {
             if may_give_up_early && self.context.is_stopped() {
                 return Err((Reason::Stopped.into(), None));
             }
-            match self.decide_part(promise, role, budget, &self.part(key)) {
+            match self.decide_part(promise, role, budget, key) {
                 Ok(()) => {}
                 Err(violation @ Failure::Broken(_)) => return Err((violation, key)),
                 Err(gave_up) => {
@@ -720,14 +590,17 @@ impl<'a> Inquiry<'a> {
         promise: Promise,
         role: PromiseRole,
         budget: RoundBudget,
-        part: &RecordedHistory,
+        key: Option<&KeyPart>,
     ) -> Result<(), Failure> {
+        let part = &*self.part(key);
+        let groundwork = self.groundwork(key);
         let attempt = match budget {
             RoundBudget::Brief => self.context.briefly(part),
             RoundBudget::Full => self.context.within(u64::MAX),
             RoundBudget::AcrossKeys => self.context.within(ACROSS_KEYS_STEPS),
         };
         let decider = Decider {
+            groundwork: Some(&groundwork),
             wants_explanation: role == PromiseRole::Requested,
             ..self.decider(promise)
         };

@@ -3,6 +3,8 @@
 //! An operation brings along every update that its answer may rest on, so whatever explains the
 //! history explains the excerpt. Those updates lose their own answers, and bring nothing further.
 
+use std::rc::Rc;
+
 use rustc_hash::FxHashSet;
 use testimony_core::{Function, Promise, RecordedHistory};
 
@@ -10,13 +12,19 @@ use super::attempt::{Attempt, Failure, Suspects, blind, excerpt};
 use super::decide::Decider;
 use super::needs::{OperationFacts, needs_by_operation};
 use super::timed::{is_refusal, is_renewal, matching_acquires};
+use super::views::Groundwork;
 use super::views::rules::heeds_real_time;
+use super::words::NAMED_MAX;
 use crate::spec::budget::{ALWAYS_EXPLAINED, bytes_to_explain};
 use crate::spec::operations::Recorded;
 use crate::spec::partition::narrow;
 
 /// The steps for all attempts to drop operations.
 const STEPS_MAX: u64 = 5_000_000;
+
+/// An excerpt of more operations has all updates of a long counter, log or set. It is not judged
+/// again and again only to drop one of the few operations that the explanation names.
+const LONG_EXCERPT: usize = 4_000;
 
 /// A history that breaks a promise.
 pub(super) struct BrokenPromise {
@@ -86,8 +94,9 @@ fn prepare_cutter<'a>(
     let is_candidate = |op: u32| candidates.binary_search(&op).is_ok();
     let facts = match decider.promise {
         // Queues and locks are shrunk without those dependencies.
-        Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Vec::new(),
-        _ => needs_by_operation(&attempt.within(u64::MAX), all, &is_candidate)?,
+        Promise::AtLeastOnce | Promise::AtLeastOnceAcked | Promise::Lease(_) => Rc::default(),
+        _ if let Some(facts) = decider.groundwork.and_then(Groundwork::facts) => facts,
+        _ => needs_by_operation(&attempt.within(u64::MAX), all, &is_candidate)?.into(),
     };
     Ok(Cutter {
         attempt,
@@ -108,7 +117,7 @@ struct Cutter<'a> {
     attempt: &'a Attempt<'a>,
     decider: Decider<'a>,
     all: &'a [Recorded],
-    facts: Vec<OperationFacts>,
+    facts: Rc<[OperationFacts]>,
 }
 
 impl Cutter<'_> {
@@ -116,7 +125,11 @@ impl Cutter<'_> {
     /// `None` if `core` does not break it to begin with.
     fn minimize(&self, mut core: Vec<u32>) -> Option<BrokenPromise> {
         let total = self.attempt.within(STEPS_MAX);
-        let mut least = self.judge(&core, false, &total)?;
+        let whole = self.around(&core);
+        if core.len() <= NAMED_MAX && whole.operations().len() > LONG_EXCERPT {
+            return self.judge(&core, whole, true, &total);
+        }
+        let mut least = self.judge(&core, whole, false, &total)?;
 
         // Halve the length of the dropped runs in each round. The suspects of a failed delivery
         // need no further shrinking.
@@ -127,7 +140,7 @@ impl Cutter<'_> {
             while end > 0 && total.may_go_on().is_ok() {
                 let start = end.saturating_sub(run);
                 let fewer = [&core[..start], &core[end..]].concat();
-                if let Some(smaller) = self.judge(&fewer, false, &total) {
+                if let Some(smaller) = self.judge(&fewer, self.around(&fewer), false, &total) {
                     core = fewer;
                     least = smaller;
                 }
@@ -136,20 +149,22 @@ impl Cutter<'_> {
         }
 
         // Only the last judgement pays for an explanation.
-        self.judge(&core, true, &total).or(Some(least))
+        let explained = self.judge(&core, self.around(&core), true, &total);
+        explained.or(Some(least))
     }
 
-    /// The history around `core`, if a brief attempt shows that it breaks the promise. The work is
+    /// The `history` around `core`, if a brief attempt shows that it breaks the promise. The work is
     /// charged to `total`.
     fn judge(
         &self,
         core: &[u32],
+        history: RecordedHistory,
         wants_explanation: bool,
         total: &Attempt<'_>,
     ) -> Option<BrokenPromise> {
-        let history = self.around(core);
         let attempt = self.attempt.briefly(&history);
         let decider = Decider {
+            groundwork: None,
             wants_explanation,
             ..self.decider
         };

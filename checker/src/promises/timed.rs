@@ -13,7 +13,6 @@ use crate::consistency::examination::Unit;
 use crate::consistency::time::{Moment, Span, spans_with_slack};
 use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer, open, result};
-use crate::spec::partition::narrow;
 
 /// An operation, and the moment to which its call is moved.
 struct MovedCall {
@@ -342,17 +341,15 @@ pub(super) fn untangled(history: &RecordedHistory) -> Option<RecordedHistory> {
 fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
     let events = sorted_events(&moved, spans);
 
-    // List the operations in the new order of their calls.
     let mut new_numbers = vec![0; moved.len()];
-    let mut operations = Vec::<Recorded>::new();
+    let mut calls = 0;
     for (position, event) in (0..).zip(events) {
-        let number = event.number;
+        let op = &mut moved[event.number].op;
         if event.is_return {
-            operations[new_numbers[number] as usize].returned = Some(position);
+            op.returned = Some(position);
             continue;
         }
 
-        let op = &mut moved[number].op;
         op.called = position;
         // A moved call no longer follows its client's previous one.
         let was_moved = event.recorded_position.is_none();
@@ -361,20 +358,22 @@ fn retimed(mut moved: Vec<MovedCall>, spans: &[Span]) -> RecordedHistory {
         } else {
             op.after.map(|before| new_numbers[before as usize])
         };
-        new_numbers[number] = narrow(operations.len());
-        operations.push(op.clone());
+        new_numbers[event.number] = calls;
+        calls += 1;
     }
-    History::from_operations(operations)
+
+    moved.order_by(|call| call.op.called);
+    History::from_operations(moved.into_iter().map(|call| call.op).collect())
 }
 
 /// Lists the calls and returns of the operations, sorted by time. `spans` has the recorded times.
 fn sorted_events(operations: &[MovedCall], spans: &[Span]) -> Vec<RetimedEvent> {
-    let mut events = Vec::new();
+    let mut events = Vec::with_capacity(2 * operations.len());
     for (number, operation) in operations.iter().enumerate() {
         events.push(operation.call_event(number, spans));
         events.extend(operation.return_event(number, spans));
     }
-    events.order_by_key(|&event| event);
+    events.sort_unstable();
     events
 }
 

@@ -15,11 +15,14 @@ mod replay;
 pub(super) mod rules;
 mod sweep;
 
+use std::cell::OnceCell;
+use std::rc::Rc;
+
 use testimony_core::{Answer, Contents, Function, Promise};
 
 use super::attempt::{Attempt, Failure};
 use super::joint::Pair;
-use super::needs::needs_by_operation;
+use super::needs::{OperationFacts, needs_by_operation};
 use crate::consistency::need::Need;
 use crate::objects::for_object;
 use crate::spec::operations::{Recorded, answer};
@@ -29,10 +32,26 @@ use choices::{Clause, ClauseStep, ViewChoices};
 use graph::{ViewEdge, ViewGraph};
 use operation_view::{OperationView, Repair};
 use replay::ViewReplay;
-use rules::{PromiseRules, spans_keys};
+use rules::{PromiseRules, heeds_real_time, spans_keys};
 
 /// An answer with more possible sources than this hardly ever forces an edge, and is costly to try.
 const FEW_SOURCES: usize = 8;
+
+/// What is the same for all promises about one history, and so is worked out only once.
+#[derive(Default)]
+pub(super) struct Groundwork {
+    /// The facts about each operation, and the memory that they are charged with.
+    facts: OnceCell<(Rc<[OperationFacts]>, usize)>,
+    /// The order from which the search starts.
+    order: OnceCell<Vec<u32>>,
+}
+
+impl Groundwork {
+    /// The facts about each operation, if a promise has needed them.
+    pub(super) fn facts(&self) -> Option<Rc<[OperationFacts]>> {
+        self.facts.get().map(|(facts, _)| Rc::clone(facts))
+    }
+}
 
 /// Checks a weak consistency guarantee, such as causal consistency, by searching for a view for
 /// each operation: the updates that it saw, which must produce its answer.
@@ -43,36 +62,44 @@ pub(super) fn decide(
     attempt: &Attempt<'_>,
     promise: Promise,
     all: &[Recorded],
-    likely_order: &[u32],
+    groundwork: &Groundwork,
+    likely_order: &dyn Fn() -> Vec<u32>,
     pairs: Option<&[Pair]>,
 ) -> Result<(), Failure> {
-    let rules = derive_rules(attempt, promise, all)?;
-    let order = rules.with_sources_first(likely_order);
-    let to_check = operations_to_check(&rules, &order);
-    let mut suspects = sweep::impossible_answer(&rules, &to_check);
+    let rules = derive_rules(attempt, promise, all, groundwork)?;
+    let mut suspects = sweep::impossible_answer(&rules);
     if suspects.is_none() && pairs.is_none() {
         suspects = sweep::shrunk_view(&rules);
+    }
+    let contents = attempt.model.contents();
+    let is_sequential = promise == Promise::Sequential && pairs.is_none();
+    if suspects.is_none() && is_sequential && contents == Contents::Number {
+        suspects = sweep::outnumbered_sum(&rules);
     }
     if let Some(suspects) = suspects {
         return Err(Failure::Broken(suspects));
     }
 
     let replay = for_object!(attempt.model, B => replay::on_model::<B>(attempt.initial, all)?);
-    let has_sums = matches!(
-        attempt.model.contents(),
-        Contents::Number | Contents::Sequence
-    );
-    if has_sums && pairs.is_none() && prefixes::explain_all(attempt, &rules, &*replay, &order) {
+    let order = groundwork
+        .order
+        .get_or_init(|| rules.with_sources_first(&likely_order()));
+    let has_sums = matches!(contents, Contents::Number | Contents::Sequence);
+    // Real time would also order the updates of a register, which `order` may not do.
+    let has_prefixes = has_sums || (contents == Contents::Value && !heeds_real_time(promise));
+    if has_prefixes && pairs.is_none() && prefixes::explain_all(attempt, &rules, &*replay, order) {
         return Ok(());
     }
 
-    let has_long_views = has_sums || attempt.model.contents() == Contents::Set;
+    let has_long_views = has_sums || contents == Contents::Set;
     if has_long_views && pairs.is_none() && lagging::is_found(attempt, all) {
         return Ok(());
     }
 
+    let mut to_check = order.clone();
+    to_check.retain(|&op| rules.is_judged(op));
     let mut search = ViewSearch {
-        graph: rules.graph(attempt, order, pairs),
+        graph: rules.graph(attempt, order.clone(), pairs),
         replay,
         rules,
         choices: ViewChoices::default(),
@@ -81,9 +108,7 @@ pub(super) fn decide(
 
     // Try interleaving the sessions first, because a read of a register whose values repeat has
     // too many possible writers to guess among.
-    let can_interleave = promise == Promise::Sequential && pairs.is_none();
-    let is_register = attempt.model.contents() == Contents::Value;
-    if can_interleave && is_register && search.finds_interleaving(&to_check)? {
+    if is_sequential && contents == Contents::Value && search.finds_interleaving(&to_check)? {
         return Ok(());
     }
 
@@ -96,12 +121,25 @@ fn derive_rules<'a>(
     attempt: &Attempt<'_>,
     promise: Promise,
     all: &'a [Recorded],
+    groundwork: &Groundwork,
 ) -> Result<PromiseRules<'a>, Failure> {
-    let mut facts = needs_by_operation(attempt, all, &|_| true)?;
+    let mut facts = if let Some((facts, bytes)) = groundwork.facts.get() {
+        attempt.store(*bytes);
+        attempt.may_go_on()?;
+        Rc::clone(facts)
+    } else {
+        let stored_before = attempt.stored();
+        let facts = Rc::from(needs_by_operation(attempt, all, &|_| true)?);
+        let bytes = attempt.stored() - stored_before;
+        groundwork.facts.get_or_init(|| (Rc::clone(&facts), bytes));
+        facts
+    };
+
     // Under a session guarantee, an update that returns no result puts no condition on what it saw.
-    for (op, op_facts) in all.iter().zip(&mut facts) {
-        if !spans_keys(promise) && answer(op) == Some(&Answer::default()) {
-            op_facts.needs = Box::default();
+    for (number, op) in all.iter().enumerate() {
+        let has_needs = !facts[number].needs.is_empty();
+        if has_needs && !spans_keys(promise) && answer(op) == Some(&Answer::default()) {
+            Rc::make_mut(&mut facts)[number].needs = Box::default();
         }
     }
     Ok(PromiseRules {
@@ -109,16 +147,6 @@ fn derive_rules<'a>(
         all,
         facts,
     })
-}
-
-/// The operations in `order` that have an answer which depends on what they saw.
-fn operations_to_check(rules: &PromiseRules<'_>, order: &[u32]) -> Vec<u32> {
-    order
-        .iter()
-        .copied()
-        .filter(|&op| answer(&rules.all[op as usize]).is_some())
-        .filter(|&op| !rules.facts[op as usize].needs.is_empty())
-        .collect()
 }
 
 struct ViewSearch<'a> {

@@ -23,7 +23,7 @@ use crate::spec::verdict::{ConfirmedBy, Counterexample};
 /// In a counterexample of at most this many operations, the sentences name every one.
 const FEW: usize = 8;
 /// The most operations that sentences name.
-const NAMED_MAX: usize = 12;
+pub(super) const NAMED_MAX: usize = 12;
 
 /// The definition of a promise, in one sentence.
 pub fn meaning(promise: Promise) -> String {

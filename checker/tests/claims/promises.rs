@@ -6,6 +6,8 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use prerequisites::history_seeds;
+use rand::{RngExt, SeedableRng};
+use rand_chacha::ChaCha8Rng;
 use testimony_checker::examination::{Answer, Doubt};
 use testimony_checker::promises::Inquiry;
 use testimony_checker::{Budget, Reason, Standing, Verdict};
@@ -119,6 +121,121 @@ fn promises_of_queues_are_judged_as_defined() {
 #[test]
 fn promises_of_locks_are_judged_as_defined() {
     agrees_with_the_definitions(Model::Mutex);
+}
+
+#[test]
+fn the_promises_beside_a_violation_stand_as_defined() {
+    let mut seen = BTreeSet::new();
+    for model in [Model::CasRegister, Model::Kv, Model::Counter, Model::Set] {
+        let mut promises = Promise::all_for(model);
+        promises.retain(|promise| !testimony_checker::promises::one_pass::covers(*promise));
+        for (seed, &asked) in history_seeds(40, promises.len() as u64).zip(promises.iter().cycle())
+        {
+            let (initial, history) = history(model, seed);
+            let error = clock_error(seed);
+            let inquiry = Inquiry::of(model, Some(&initial), &history, &Budget::for_tests(), error);
+            if inquiry.judge(asked).verdict.holds() {
+                continue;
+            }
+            for (promise, standing) in inquiry.others(asked) {
+                let is_kept = keeps(
+                    model,
+                    &initial,
+                    &history,
+                    history.operations(),
+                    promise,
+                    error,
+                );
+                let wrong = if is_kept {
+                    Standing::Violated
+                } else {
+                    Standing::Holds
+                };
+                assert_ne!(
+                    standing, wrong,
+                    "{model}, {promise} beside {asked}, seed {seed}"
+                );
+                seen.insert(standing.name());
+            }
+        }
+    }
+    assert_eq!(seen.len(), 3, "{seen:?}");
+}
+
+#[test]
+fn counters_that_only_grow_are_judged_as_defined_across_keys() {
+    let mut counts = [0, 0];
+    for seed in history_seeds(400, 2) {
+        // Each read misses some adds, which may be those of its own client.
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let mut history = RecordedHistory::builder();
+        let mut adds = [Vec::new(), Vec::new()];
+        for _ in 0..6 {
+            let number: u8 = random.random_range(0..2);
+            let of_key = &mut adds[usize::from(number)];
+            let mut answer = Recorded::default();
+            let (f, value) = if of_key.is_empty() || random.random_bool(0.4) {
+                of_key.push(random.random_range(1..4));
+                (Function::Add, of_key.last().copied().map(Value::Int))
+            } else {
+                let seen = of_key.iter().filter(|_| random.random_bool(0.7));
+                answer.value = Some(Value::Int(seen.sum()));
+                (Function::Read, None)
+            };
+            let key = Some(Value::Int(number.into()));
+            let op = history.invoke(random.random_range(0..2), Call { f, key, value });
+            history.complete(op, answer);
+        }
+        let history = history.finish();
+
+        let zero = Value::Int(0);
+        for promise in [Promise::Sequential, Promise::Causal] {
+            let inquiry = Inquiry::of(Model::Counter, None, &history, &Budget::for_tests(), 0);
+            let holds = inquiry.judge(promise).verdict.holds();
+            let all = history.operations();
+            let is_kept = keeps(Model::Counter, &zero, &history, all, promise, 0);
+            assert_eq!(holds, is_kept, "{promise}, seed {seed}:\n{history:?}");
+            counts[usize::from(holds)] += 1;
+        }
+    }
+    assert!(counts.iter().all(|&count| count > 0), "{counts:?}");
+}
+
+#[test]
+fn a_lost_add_of_a_long_counter_breaks_sequential_and_not_causal_consistency() {
+    // In each round three clients add, and then each reads the total.
+    let mut history = RecordedHistory::builder();
+    let mut call = |process, f, value, total| {
+        let key = None;
+        let op = history.invoke(process, Call { f, key, value });
+        let answer = Recorded {
+            value: total,
+            ..Recorded::default()
+        };
+        history.complete(op, answer);
+    };
+    for round in 1..=1_500 {
+        let total = Value::Int(3 * round - i64::from(round > 1_400));
+        for client in 0..3 {
+            call(client, Function::Add, Some(Value::Int(1)), None);
+        }
+        for client in 0..3 {
+            call(client, Function::Read, None, Some(total.clone()));
+        }
+    }
+    let history = history.finish();
+
+    let inquiry = Inquiry::of(Model::Counter, None, &history, &Budget::for_tests(), 0);
+    let sequential = inquiry.judge(Promise::Sequential).verdict;
+    let found = sequential.counterexample().expect("an add is missing");
+    assert_eq!(found.explanation.marked.len(), 3);
+    let headline = &found.explanation.headline;
+    assert!(headline.starts_with("3 processes had added 4203") && headline.ends_with("4202"));
+    let causal = inquiry.judge(Promise::Causal);
+    assert!(
+        causal.verdict.holds() && causal.steps < 200_000,
+        "{causal:?}"
+    );
 }
 
 #[test]

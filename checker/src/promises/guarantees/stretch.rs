@@ -16,7 +16,7 @@ const REACH: usize = 1_000;
 const OPERATIONS_WITH_SUMS_MAX: usize = 10 * REACH;
 
 /// Cuts a long history down to the operations near the `suspects`, which are all on one key. If
-/// the history keeps a promise, so does the result. It is empty if it would be too long to check.
+/// the history keeps a promise, so does the result. It is empty if it could not be checked.
 pub(super) fn around(
     model: Model,
     initial: Option<&Value>,
@@ -24,6 +24,9 @@ pub(super) fn around(
     suspects: &[Recorded],
     budget: &Budget,
 ) -> RecordedHistory {
+    if budget.stopped() {
+        return excerpt(Vec::new());
+    }
     let attempt = Attempt::new(model, initial, budget.clone());
     nearby_operations_with_sources(&attempt, history, suspects)
         .filter(super::is_short)

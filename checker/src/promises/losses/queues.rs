@@ -4,7 +4,7 @@ use testimony_core::Promise;
 use testimony_core::compact::{Action, ValueId};
 
 use super::key::{KeyOperations, LossTally, returned_value};
-use crate::promises::delivery::undelivered;
+use crate::promises::delivery;
 
 /// Only a queue that was found empty in the end has lost what it never delivered.
 pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
@@ -21,10 +21,8 @@ pub(super) fn count(key: &KeyOperations<'_>) -> LossTally {
     }
     tally.checked = tally.acknowledged;
     let promise = key.setting.promise.unwrap_or(Promise::AtLeastOnce);
-    let operations = key.history.select(&key.numbers);
-    let model = key.history.model();
-    let initial = key.setting.initial;
-    if let Some(counts) = undelivered(model, initial, &operations, promise) {
+    let keys = std::slice::from_ref(&key.numbers);
+    if let Some(counts) = delivery::count(key.history, key.setting.initial, promise, keys) {
         // The elements that the queue started with are owed too.
         tally.acknowledged = counts.acknowledged;
         tally.checked = counts.acknowledged;

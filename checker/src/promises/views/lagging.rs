@@ -11,7 +11,6 @@ use crate::promises::attempt::{Attempt, excerpt};
 use crate::promises::joint;
 use crate::sorting::Sorting;
 use crate::spec::operations::{Recorded, answer};
-use crate::spec::verdict::Verdict;
 
 /// The steps for the attempt, which also gets at most a quarter of those that are left.
 const STEPS_BASE: u64 = 10_000;
@@ -34,13 +33,6 @@ pub(super) fn is_found(attempt: &Attempt<'_>, all: &[Recorded]) -> bool {
 
     let steps = STEPS_BASE + STEPS_PER_OPERATION * all.len() as u64;
     let brief = attempt.within(steps.min(attempt.limits().steps / 4));
-    let decision = brief.linearize(&backdated);
-    attempt.spend(brief.steps());
-    if decision.is_illegal() {
-        return false;
-    }
-    match decision.conclude().verdict {
-        Verdict::Linearizable(witness) => joint::merges(all, &witness, &joint::in_sessions(all)),
-        _ => false,
-    }
+    let witness = brief.witness(&backdated, attempt);
+    witness.is_ok_and(|witness| joint::merges(all, &witness, &joint::in_sessions(all)))
 }

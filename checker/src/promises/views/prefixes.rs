@@ -1,5 +1,5 @@
-//! Tries the views that a lagging replica gives: each is a prefix of one order of the updates.
-//! O(n log n).
+//! Tries the views that a lagging replica gives: each is a prefix of one order of the updates, to
+//! which the replica may add the later updates of its own client. O(n log n).
 //!
 //! The search pays for each view of a counter or a log with a pass over all updates. This attempt
 //! refutes nothing, so the search still follows if it fails.
@@ -34,12 +34,12 @@ struct KeyPrefixes {
 /// What one client has done so far. A place counts the updates of all keys before it.
 #[derive(Default)]
 struct Session {
-    /// The end of its longest view.
+    /// The end of the longest prefix in its views.
     seen_until: u32,
     /// The place behind its last completed update.
     updated_until: u32,
-    /// Its completed updates, each with the sum of them up to it.
-    own: Vec<(u32, i128)>,
+    /// By key: its completed updates, each with the sum of them up to it.
+    own: FxHashMap<u32, Vec<(u32, i128)>>,
     /// The place of each of its updates that is yet to come, or of a later one if that is lower.
     /// The next comes last.
     coming: Vec<u32>,
@@ -67,8 +67,9 @@ pub(super) fn explain_all(
     }
 
     let (keeps_views, keeps_updates) = rules.session_keeps();
+    let may_add_own = matches!(promise, Promise::ReadYourWrites | Promise::Causal);
     let follows_views = !heeds_real_time(promise) && promise != Promise::MonotonicWrites;
-    for ((op, recorded), facts) in (0..).zip(rules.all).zip(&rules.facts) {
+    for ((op, recorded), facts) in (0..).zip(rules.all).zip(rules.facts.iter()) {
         let key = &mut keys[facts.key.number as usize];
         let session = sessions.entry(recorded.process).or_default();
         let place = places[op as usize];
@@ -78,7 +79,8 @@ pub(super) fn explain_all(
         }
 
         // The view ends somewhere from `earliest` to `latest`.
-        let mut earliest = if keeps_views { session.seen_until } else { 0 };
+        let kept_until = if keeps_views { session.seen_until } else { 0 };
+        let mut earliest = kept_until;
         if keeps_updates {
             earliest = earliest.max(session.updated_until);
         }
@@ -101,24 +103,30 @@ pub(super) fn explain_all(
             session.coming.pop();
         }
         if answer(recorded).is_none() {
-            continue;
+            // An unknown compare-and-set may be in a view only if it can have matched.
+            if facts.needs.is_empty() {
+                continue;
+            }
+            return false;
         }
 
-        let mut end = earliest;
+        let own = session.own.entry(facts.key.number).or_default();
+        let mut end = if may_add_own { kept_until } else { earliest };
         if let [need] = &facts.needs[..] {
             let longest = key.length_until(latest);
             let shortest = key.length_until(earliest);
             let view = match key.shortest_prefix(need, shortest, &places) {
                 Some(length) if length <= longest && earliest <= latest => {
-                    end = end.max(key.place_behind(length));
+                    end = earliest;
                     Some(PrefixView::plain(op, length))
                 }
-                _ if promise == Promise::ReadYourWrites && facts.key.only_grows => {
-                    key.with_own_updates(op, need, longest, session, &places)
-                }
+                _ if may_add_own && facts.key.only_grows => key
+                    .with_own_updates(op, need, longest, own, &places)
+                    .filter(|view| view.length >= key.length_until(kept_until)),
                 _ => None,
             };
             let Some(view) = view else { return false };
+            end = end.max(key.place_behind(view.length));
             attempt.visit(view.further.len());
             attempt.store(size_of_val(&view.further[..]));
             if attempt.may_go_on().is_err() {
@@ -132,8 +140,8 @@ pub(super) fn explain_all(
         session.seen_until = session.seen_until.max(end);
         if let Some(place) = place {
             session.updated_until = place + 1;
-            let before = session.own.last().map_or(0, |&(_, sum)| sum);
-            session.own.push((op, before + facts.amount));
+            let before = own.last().map_or(0, |&(_, sum)| sum);
+            own.push((op, before + facts.amount));
         }
     }
 
@@ -213,6 +221,13 @@ impl KeyPrefixes {
                 let first = lengths.partition_point(|&length| (length as usize) < least);
                 Some(*lengths.get(first)? as usize)
             }
+            Need::Ending(ending) if let ([base], []) = (&ending.bases[..], &ending.tail[..]) => {
+                let length = self.length_until(places[*base as usize]?) + 1;
+                if ending.from_start && least == 0 {
+                    return Some(0);
+                }
+                (length >= least).then_some(length)
+            }
             Need::Ending(ending) => {
                 let length = ending.tail.len();
                 let is_prefix = ending.from_start && self.updates.starts_with(&ending.tail);
@@ -222,23 +237,23 @@ impl KeyPrefixes {
         }
     }
 
-    /// The view of a sum that consists of a prefix, at most `longest`, and of the session's updates
-    /// behind it. The key only grows, and is the only one.
+    /// The view of a sum that consists of a prefix, at most `longest`, and of the session's `own`
+    /// updates behind it. The key only grows.
     fn with_own_updates(
         &self,
         op: u32,
         need: &Need,
         longest: usize,
-        session: &Session,
+        own: &[(u32, i128)],
         places: &[Option<u32>],
     ) -> Option<PrefixView> {
         let Need::Sum(sum @ Sum { until: None, .. }) = need else {
             return None;
         };
-        let own = &session.own;
         let sum_of_first = |count: usize| own[..count].last().map_or(0, |&(_, sum)| sum);
         let own_within = |length: usize| {
-            own.partition_point(|&(update, _)| places[update as usize] < Some(narrow(length)))
+            let end = self.place_behind(length);
+            own.partition_point(|&(update, _)| places[update as usize] < Some(end))
         };
         let total_with = |length: usize| {
             self.sums[length] + sum_of_first(own.len()) - sum_of_first(own_within(length))

@@ -4,6 +4,8 @@
 //! A session guarantee passes on only effects or only views, so each operation has two more nodes:
 //! its view, and what its session hands to it.
 
+use std::rc::Rc;
+
 use testimony_core::{Contents, Promise};
 
 use super::graph::{EdgeReason, ViewEdge, ViewGraph};
@@ -11,7 +13,7 @@ use crate::consistency::need::Ending;
 use crate::promises::attempt::{Attempt, predecessors};
 use crate::promises::joint::{Pair, in_real_time};
 use crate::promises::needs::OperationFacts;
-use crate::spec::operations::{Recorded, precedes};
+use crate::spec::operations::{Recorded, answer, precedes};
 use crate::spec::partition::narrow;
 
 /// The two values of [`ViewEdge::shows`]: what the later node of an edge does with the earlier one.
@@ -22,7 +24,7 @@ const ONLY_FOLLOWS: bool = false;
 pub(super) struct PromiseRules<'a> {
     pub(super) promise: Promise,
     pub(super) all: &'a [Recorded],
-    pub(super) facts: Vec<OperationFacts>,
+    pub(super) facts: Rc<[OperationFacts]>,
 }
 
 pub(crate) fn spans_keys(promise: Promise) -> bool {
@@ -49,6 +51,11 @@ impl PromiseRules<'_> {
             Promise::ReadYourWrites => (false, true),
             _ => (false, false),
         }
+    }
+
+    /// Whether an operation has an answer which depends on what it saw.
+    pub(super) fn is_judged(&self, op: u32) -> bool {
+        answer(&self.all[op as usize]).is_some() && !self.facts[op as usize].needs.is_empty()
     }
 
     /// The node of an operation's view.

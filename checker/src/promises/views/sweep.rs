@@ -1,7 +1,10 @@
-//! Finds what one answer, or one session, contradicts by itself. O(n).
+//! Finds what one answer or one session contradicts by itself, and sums that are too low for all
+//! sessions together. O(n log n).
 //!
 //! The search would find that too, but each view of a counter or a log costs it a pass over all
 //! updates.
+
+use std::cmp::Reverse;
 
 use rustc_hash::FxHashMap;
 
@@ -9,10 +12,12 @@ use super::rules::PromiseRules;
 use crate::consistency::need::Need;
 use crate::promises::attempt::{MissedOperation, Suspects};
 use crate::promises::needs::OperationFacts;
+use crate::sorting::Sorting;
 use crate::spec::operations::answer;
+use crate::spec::partition::narrow;
 
-/// The first of the `judged` operations whose answer no choice of updates gives.
-pub(super) fn impossible_answer(rules: &PromiseRules<'_>, judged: &[u32]) -> Option<Suspects> {
+/// The first operation whose answer no choice of updates gives.
+pub(super) fn impossible_answer(rules: &PromiseRules<'_>) -> Option<Suspects> {
     // The least and the greatest sum of each key.
     let mut sums = FxHashMap::<u32, (i128, i128)>::default();
     for facts in rules.facts.iter().filter(|facts| facts.amount != 0) {
@@ -21,17 +26,17 @@ pub(super) fn impossible_answer(rules: &PromiseRules<'_>, judged: &[u32]) -> Opt
         *most += facts.amount.max(0);
     }
 
-    let is_impossible = |op: &&u32| {
-        let facts = &rules.facts[**op as usize];
+    let is_impossible = |op: u32| {
+        let facts = &rules.facts[op as usize];
         let Some(Need::Sum(sum)) = facts.needs.first().map(AsRef::as_ref) else {
             return facts.is_impossible();
         };
         let (least, most) = sums.get(&facts.key.number).copied().unwrap_or_default();
         sum.total < least || (sum.total > most && !sum.or_less)
     };
-    let op = judged.iter().filter(is_impossible).min()?;
+    let op = (0..narrow(rules.all.len())).find(|&op| rules.is_judged(op) && is_impossible(op))?;
     Some(Suspects {
-        operations: vec![*op],
+        operations: vec![op],
         is_impossible: true,
         ..Suspects::default()
     })
@@ -52,7 +57,7 @@ pub(super) fn shrunk_view(rules: &PromiseRules<'_>) -> Option<Suspects> {
     }
 
     let mut floors = FxHashMap::<(u64, u32), SessionFloor>::default();
-    for ((op, recorded), facts) in (0..).zip(rules.all).zip(&rules.facts) {
+    for ((op, recorded), facts) in (0..).zip(rules.all).zip(rules.facts.iter()) {
         if !facts.key.only_grows || answer(recorded).is_none() {
             continue;
         }
@@ -83,6 +88,79 @@ pub(super) fn shrunk_view(rules: &PromiseRules<'_>) -> Option<Suspects> {
             if floor.operations.last() != Some(&op) {
                 floor.operations.push(op);
             }
+        }
+    }
+    None
+}
+
+/// An answer that shows the sum of a growing counter.
+struct SeenSum {
+    op: u32,
+    key: u32,
+    sum: i128,
+    /// What the session had added to the key by then.
+    added: i128,
+}
+
+/// Answers of several sessions, each of which is less than these sessions had added together. The
+/// last of them in a sequential order would follow all those adds. That is how a lost add shows.
+pub(super) fn outnumbered_sum(rules: &PromiseRules<'_>) -> Option<Suspects> {
+    let mut added_by_session = FxHashMap::<(u64, u32), i128>::default();
+    let mut answers = Vec::new();
+    for ((op, recorded), facts) in (0..).zip(rules.all).zip(rules.facts.iter()) {
+        if !facts.key.only_grows || answer(recorded).is_none() {
+            continue;
+        }
+        let key = facts.key.number;
+        let added = added_by_session.entry((recorded.process, key)).or_default();
+        if let Some(&sum) = facts.observed_size.as_deref() {
+            let added = *added;
+            answers.push(SeenSum {
+                op,
+                key,
+                sum,
+                added,
+            });
+        }
+        *added += facts.amount;
+    }
+    answers.order_by_key(|seen| (seen.key, seen.sum));
+
+    for of_key in answers.chunk_by(|one, other| one.key == other.key) {
+        // By session: its answer after the most adds, among those that show at most the present sum.
+        let mut latest = FxHashMap::<u64, &SeenSum>::default();
+        let mut total = 0;
+        for seen in of_key {
+            let process = rules.all[seen.op as usize].process;
+            let before = latest.get(&process).map_or(0, |earlier| earlier.added);
+            if seen.added <= before {
+                continue;
+            }
+            latest.insert(process, seen);
+            total += seen.added - before;
+            if total <= seen.sum {
+                continue;
+            }
+
+            // The sessions with the most adds make the shortest contradiction.
+            let mut sessions = Vec::from_iter(latest.into_values());
+            sessions.order_by_key(|other| (Reverse(other.added), other.op));
+            while let Some(least) = sessions.pop_if(|least| total - least.added > seen.sum) {
+                total -= least.added;
+            }
+            let mut operations = Vec::from_iter(sessions.iter().map(|other| other.op));
+            operations.sort_unstable();
+            let headline = format!(
+                "{} processes had added {total} in all before these answers, and the last answer \
+                 must include that, but none includes more than {}",
+                operations.len(),
+                seen.sum
+            );
+            return Some(Suspects {
+                operations,
+                headline: Some(headline),
+                ..Suspects::default()
+            });
         }
     }
     None

@@ -47,6 +47,15 @@ impl Check for WeakerPromise {
     }
 
     fn recheck(&self, written: &Recording, budget: &Budget) -> Result<Option<Judgement>, String> {
+        let header = &written.header;
+        if let (Some(model), Some(promise)) = (header.model, header.promise()?) {
+            let (history, _) = written.history(model).map_err(|error| error.to_string())?;
+            let initial = header.initial.as_ref();
+            let inquiry = Inquiry::of(model, initial, &history, budget, header.clock_error());
+            if inquiry.is_plainly_violated(promise) {
+                return Ok(None);
+            }
+        }
         check_recording(written, budget).map(Some)
     }
 }
