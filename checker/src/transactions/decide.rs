@@ -22,6 +22,9 @@ use crate::spec::verdict::{Algorithm, Reason};
 use meter::{Meter, Setback};
 use versions::Versions;
 
+/// Roughly the memory that a history takes for each of its steps, once it has been read.
+const HISTORY_BYTES_OF_A_STEP: usize = 100;
+
 /// Decides the levels of one history, and shares between them what it has recovered.
 pub(super) struct LevelDecider<'a> {
     pub(super) history: &'a Transactions,
@@ -93,11 +96,8 @@ impl<'a> LevelDecider<'a> {
             }
         }
 
-        let graph_bytes = graph::BYTES_OF_A_STEP * self.history.all_steps().len();
-        if !meter.has_room(graph_bytes) {
-            return Err(Reason::Bytes.into());
-        }
-
+        let bytes_each = HISTORY_BYTES_OF_A_STEP + graph::BYTES_OF_A_STEP;
+        meter.reserve(bytes_each * self.history.all_steps().len())?;
         let versions = self.versions(level.rule());
         check_single_key_anomalies(versions, level.rule())?;
         order_by_dependency_graph(versions, level, meter)

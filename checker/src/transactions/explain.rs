@@ -4,7 +4,7 @@ mod cases;
 mod circle;
 mod facts;
 mod flaws;
-mod shrink;
+pub(super) mod shrink;
 mod words;
 
 use testimony_core::{FirstValues, History, Level, RecordedHistory, Transaction, Transactions};

@@ -5,6 +5,7 @@ use testimony_core::{Level, Precedence, Rule, Transactions};
 use super::assessment::Question;
 use super::decide::meter::{Meter, Setback};
 use super::decide::{LevelDecider, bytes_to_search};
+use super::neighbourhood::Neighbourhood;
 use super::verify::verify;
 use crate::spec::budget::Budget;
 use crate::spec::verdict::{Algorithm, Standing};
@@ -27,6 +28,8 @@ pub(super) struct Ladder<'a> {
     pub(super) decider: LevelDecider<'a>,
     pub(super) question: &'a Question,
     tried: Vec<TriedLevel>,
+    /// The transactions around the first violation that was found.
+    neighbourhood: Option<Neighbourhood>,
     pub(super) steps: u64,
     pub(super) algorithms: Vec<Algorithm>,
 }
@@ -90,6 +93,7 @@ impl<'a> Ladder<'a> {
             decider,
             question,
             tried: Vec::new(),
+            neighbourhood: None,
             steps: 0,
             algorithms: Vec::new(),
         }
@@ -210,10 +214,20 @@ impl<'a> Ladder<'a> {
         };
         let mut meter = Meter::new(budget, steps);
         let result = twin.map(|tried| tried.result.clone()).unwrap_or_else(|| {
+            if let Some(neighbourhood) = &self.neighbourhood
+                && let Some(suspects) = neighbourhood.refute(level, budget)
+            {
+                return Err(Setback::Broken(suspects));
+            }
             let order = self.decider.decide(level, &mut meter)?;
             verify(history, level, &order, budget)?;
             Ok(order)
         });
+        if let (None, Err(Setback::Broken(groups))) = (&self.neighbourhood, &result)
+            && let Some(suspects) = groups.first()
+        {
+            self.neighbourhood = Neighbourhood::around(&self.decider, suspects, budget);
+        }
         self.steps += meter.spent;
         self.algorithms.extend(meter.algorithms);
         self.tried.retain(|tried| tried.level != level);

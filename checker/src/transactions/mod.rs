@@ -25,6 +25,7 @@ mod erase;
 mod explain;
 mod follow;
 mod ladder;
+mod neighbourhood;
 pub mod oracle;
 mod verify;
 

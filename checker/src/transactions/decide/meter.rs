@@ -27,6 +27,8 @@ pub(crate) struct Meter<'a> {
     pub(super) budget: &'a Budget,
     limit: u64,
     pub(crate) spent: u64,
+    /// The memory that the history and its graph take in any case.
+    reserved: usize,
     pub(crate) algorithms: Vec<Algorithm>,
 }
 
@@ -37,6 +39,7 @@ impl<'a> Meter<'a> {
             budget,
             limit: steps.min(budget.steps),
             spent: 0,
+            reserved: 0,
             algorithms: Vec::new(),
         }
     }
@@ -53,8 +56,15 @@ impl<'a> Meter<'a> {
         }
     }
 
+    /// Sets memory aside for as long as the level is decided. Fails if the budget lacks it.
+    pub(super) fn reserve(&mut self, bytes: usize) -> Result<(), Reason> {
+        self.reserved = bytes;
+        self.has_room(0).then_some(()).ok_or(Reason::Bytes)
+    }
+
+    /// Whether so much memory is left beside what is set aside.
     pub(super) fn has_room(&self, bytes: usize) -> bool {
-        bytes as u64 <= self.budget.bytes
+        (self.reserved + bytes) as u64 <= self.budget.bytes
     }
 
     pub(super) fn note(&mut self, algorithm: Algorithm) {

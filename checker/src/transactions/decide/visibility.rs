@@ -5,7 +5,7 @@
 //! edges close no cycle (Biswas and Enea, 2019). The bounds are AWDIT's: O(n^1.5), and
 //! O(n · sessions) for causal consistency.
 
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashMap;
 use testimony_core::compact::transactions::NONE;
 use testimony_core::{Level, Precedence, Rule, Transactions};
 
@@ -23,6 +23,8 @@ struct VisibilityEdges<'a> {
     graph: &'a mut Graph,
     /// The graph of causal dependencies, if the level is causal.
     causal_graph: Option<&'a Graph>,
+    /// By transaction: the last reader that was found to have seen one of its writes.
+    seen_by: Vec<u32>,
 }
 
 /// Checks an isolation level that says which writes a read must see: monotonic view, read atomic or
@@ -40,6 +42,7 @@ pub(super) fn order(
         versions,
         graph,
         causal_graph: causal_graph.as_ref(),
+        seen_by: vec![NONE; versions.history.spans().len()],
     };
     visibility.require_visible_writes(level, meter)?;
 
@@ -245,13 +248,15 @@ impl VisibilityEdges<'_> {
         }
         let reads = IndexedReads::new(reader, reads);
 
-        let mut seen_writers = FxHashSet::default();
         let mut steps = 0;
         for read in &reads.all {
             // A read of a list has seen the writer of each element, so walk back through them all.
             let mut version = read.version;
             while let Some(element) = history.versions().get(version as usize) {
-                if element.writer != NONE && seen_writers.insert(element.writer) {
+                if element.writer != NONE
+                    && std::mem::replace(&mut self.seen_by[element.writer as usize], reader)
+                        != reader
+                {
                     self.require_all_writes_seen(element.writer, &reads, read.first_constrained)?;
                 }
                 version = element.previous;
@@ -274,7 +279,7 @@ impl VisibilityEdges<'_> {
         // Going through the shorter of the two transactions keeps the work at O(n^1.5).
         if writes.len() < reads.all.len() {
             for write in writes {
-                for &index in reads.indices_of(write.key as usize) {
+                for &(_, index) in reads.of_key(write.key as usize) {
                     if index >= first_read {
                         self.require_seen(write, reads.reader, reads.all[index].version)?;
                     }
@@ -373,15 +378,14 @@ impl VisibilityEdges<'_> {
 struct IndexedReads {
     reader: u32,
     all: Vec<ExternalRead>,
-    by_key: FxHashMap<usize, Vec<usize>>,
+    /// The key and the index of each read, sorted.
+    by_key: Vec<(usize, usize)>,
 }
 
 impl IndexedReads {
     fn new(reader: u32, all: Vec<ExternalRead>) -> Self {
-        let mut by_key: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
-        for (index, read) in all.iter().enumerate() {
-            by_key.entry(read.key).or_default().push(index);
-        }
+        let mut by_key = Vec::from_iter(all.iter().map(|read| read.key).zip(0..));
+        by_key.sort_unstable();
         IndexedReads {
             reader,
             all,
@@ -389,8 +393,9 @@ impl IndexedReads {
         }
     }
 
-    /// The indices of the reads of `key`.
-    fn indices_of(&self, key: usize) -> &[usize] {
-        self.by_key.get(&key).map_or(&[][..], Vec::as_slice)
+    fn of_key(&self, key: usize) -> &[(usize, usize)] {
+        let start = self.by_key.partition_point(|&(other, _)| other < key);
+        let end = self.by_key.partition_point(|&(other, _)| other <= key);
+        &self.by_key[start..end]
     }
 }

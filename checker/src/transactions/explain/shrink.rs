@@ -87,6 +87,19 @@ pub(super) fn shrink(
     (part, first_values)
 }
 
+/// The transactions `members`, with those that show what they read and wrote, as a history of their
+/// own, and their numbers in the whole one. The excerpt keeps every level that the whole keeps.
+pub(in crate::transactions) fn excerpt(
+    versions: &Versions<'_>,
+    members: &[u32],
+    budget: &Budget,
+) -> Option<(Transactions, Vec<u32>)> {
+    let mut shrinker = TransactionShrinker::new(versions, Level::StrictSerializable, budget);
+    let members = shrinker.with_witnesses(members, EXTRAS_TO_TRY[0]);
+    let part = shrinker.extract(&members);
+    Some((shrinker.in_columns(&shrinker.eraser.erase(&part))?, members))
+}
+
 impl<'a> TransactionShrinker<'a> {
     fn new(versions: &'a Versions<'a>, level: Level, budget: &'a Budget) -> Self {
         let history = versions.history;
@@ -275,11 +288,15 @@ impl<'a> TransactionShrinker<'a> {
         }
     }
 
+    fn in_columns(&self, erased: &[Transaction]) -> Option<Transactions> {
+        let first_values = self.eraser.first_values_of(erased, true);
+        Transactions::starting_as(&first_values, erased).ok()
+    }
+
     /// The part with its answers erased, if it still breaks the level.
     fn erase_if_still_broken(&mut self, part: &[Transaction]) -> Option<Vec<Transaction>> {
         let erased = self.eraser.erase(part);
-        let first_values = self.eraser.first_values_of(&erased, true);
-        let columns = Transactions::starting_as(&first_values, &erased).ok()?;
+        let columns = self.in_columns(&erased)?;
         let budget = Budget {
             stop: None,
             steps: u64::MAX,

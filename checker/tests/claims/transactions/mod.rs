@@ -139,6 +139,34 @@ fn every_level_agrees_with_brute_force() {
     );
 }
 
+/// In a long history, the levels are tried on the transactions around the first violation.
+#[test]
+fn unrelated_transactions_before_a_short_history_change_no_level() {
+    let mut unrelated = HEADER.to_owned();
+    for value in 0..600 {
+        let write = format!(r#"[["w","unrelated",{value}]]"#);
+        unrelated += &(line(99, "invoke", &write) + &line(99, "ok", &write));
+    }
+    let unrelated = read(unrelated.as_bytes(), &ReadOptions::default()).unwrap();
+
+    for seed in history_seeds(20, 10 * Level::all().len() as u64) {
+        let mut recording = tiny::recording(seed);
+        let [short, long] = [&[][..], &unrelated.events].map(|before| {
+            recording.events.splice(..0, before.iter().cloned());
+            for (index, event) in (0..).zip(&mut recording.events) {
+                event.index = index;
+                event.time = None;
+            }
+            survey(&Transactions::of_recording(&recording).unwrap())
+        });
+        assert_eq!(short.levels, long.levels, "seed {seed}");
+        assert_eq!(
+            short.contradictions.is_empty(),
+            long.contradictions.is_empty()
+        );
+    }
+}
+
 #[cfg(slow_tests)]
 #[test]
 fn the_scanner_reads_what_the_general_readers_do() {
