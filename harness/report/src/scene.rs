@@ -170,9 +170,11 @@ impl Scene {
         }
 
         // Shrinking has simplified the operations, so fill the table from the originals.
-        let originals = OriginalOperations::look_up(counterexample, model, recording);
+        let candidates = &operations_for_rows(counterexample);
+        let originals = OriginalOperations::look_up(counterexample, candidates, model, recording);
         // Keep the table short by omitting operations whose effect no client observed.
-        let (selected, omitted_as_unobserved) = select_operations(counterexample, &originals);
+        let (selected, omitted_as_unobserved) =
+            select_operations(counterexample, candidates, &originals);
         let rows = build_rows(counterexample, &selected, &originals);
         let shrunk_history = &counterexample.operations;
         let operation_count = shrunk_history.operations().len();
@@ -358,17 +360,17 @@ fn describe_edge(edge: &CycleEdge, operations: &[Shown]) -> Option<Because> {
 /// Chooses the operations of a counterexample to show, in the order of their calls. Also returns
 /// how many were left out because no client observed their effect.
 fn select_operations<'a>(
-    counterexample: &'a Counterexample,
+    counterexample: &Counterexample,
+    all: &'a [Recorded],
     originals: &OriginalOperations<'_>,
 ) -> (Vec<&'a Recorded>, usize) {
-    let all = counterexample.operations.operations();
     let named = named_by_explanation(counterexample);
     let mut selected = omit_unobserved_if_many(all, &named, originals);
     let unobserved_count = all.len() - selected.len();
 
     // Put the operations that the explanation names first, so that truncation spares them.
     selected.sort_by_key(|operation| (!named.contains(&operation.call.index), operation.called));
-    selected.truncate(row_limit(counterexample, selected.len(), named.len()));
+    selected.truncate(OPERATIONS_MAX);
 
     selected.sort_by_key(|operation| operation.called);
     (selected, unobserved_count)
@@ -394,15 +396,16 @@ fn omit_unobserved_if_many<'a>(
     }
 }
 
-/// The most operations to show out of `available`, of which the explanation names `named`.
-fn row_limit(counterexample: &Counterexample, available: usize, named: usize) -> usize {
-    // A counter's counterexample includes every add. If they are many, show only the named ones.
-    let has_many_unnamed = available > named + SOURCES_MAX;
-    if counterexample.confirmed_by == ConfirmedBy::SecondCheck && named > 0 && has_many_unnamed {
-        named.min(OPERATIONS_MAX)
-    } else {
-        OPERATIONS_MAX
-    }
+/// The operations that may get a row. A counter's counterexample includes every add. If such sources
+/// are many, only the operations that the explanation names are shown.
+fn operations_for_rows(counterexample: &Counterexample) -> Vec<Recorded> {
+    let all = counterexample.operations.operations();
+    let named = named_by_explanation(counterexample);
+    let has_many_sources = counterexample.confirmed_by == ConfirmedBy::SecondCheck
+        && !named.is_empty()
+        && all.len() > named.len() + SOURCES_MAX;
+    let is_shown = |op: &&Recorded| !has_many_sources || named.contains(&op.call.index);
+    all.iter().filter(is_shown).cloned().collect()
 }
 
 /// The operations that the explanation is about, by the index of the invocation.

@@ -43,14 +43,14 @@ pub(super) struct OriginalOperations<'a> {
 }
 
 impl<'a> OriginalOperations<'a> {
-    /// Finds the original versions of a shrunk counterexample's operations, so that the report can
-    /// show what the clients really saw. O(n) for a recording of n events.
+    /// Finds the original versions of some `shrunk` operations of a counterexample, so that the
+    /// report can show what the clients really saw. O(n) for a recording of n events.
     pub(super) fn look_up(
         counterexample: &Counterexample,
+        shrunk: &[Recorded],
         model: Option<Model>,
         recording: &'a Recording,
     ) -> Self {
-        let shrunk = counterexample.operations.operations();
         let mut wanted_calls: HashSet<u64> = shrunk.iter().map(|op| op.call.index).collect();
 
         // The explanation may name further operations, so add those.
@@ -70,7 +70,7 @@ impl<'a> OriginalOperations<'a> {
         set_line_numbers(&mut originals, recording);
 
         OriginalOperations {
-            positions: positions_in_counterexample(counterexample, &events),
+            positions: positions_in_counterexample(shrunk, &events),
             outside: Vec::from_iter(
                 blamed_calls
                     .iter()
@@ -309,10 +309,7 @@ struct EventOrder {
 /// report can also place those that shrinking dropped. Maps each event's index to its rank.
 ///
 /// For example, if the counterexample has A, C and `events` has A, B, C, then B gets rank 1.
-fn positions_in_counterexample(
-    counterexample: &Counterexample,
-    events: &[&Event],
-) -> HashMap<u64, Position> {
+fn positions_in_counterexample(shrunk: &[Recorded], events: &[&Event]) -> HashMap<u64, Position> {
     // Give each event a sort key of the form (position, tie break). A call or return that shrinking
     // kept has its position in the counterexample: A gets (0, 0), and C gets (1, 0).
     let kept_at = |position| EventOrder {
@@ -320,7 +317,7 @@ fn positions_in_counterexample(
         tie_break: 0,
     };
     let mut sort_keys: HashMap<u64, EventOrder> = HashMap::new();
-    for operation in counterexample.operations.operations() {
+    for operation in shrunk {
         sort_keys.insert(operation.call.index, kept_at(operation.called));
         if let (Some(returned), Some(end)) = (operation.returned, operation.end) {
             sort_keys.insert(end.index, kept_at(returned));

@@ -197,6 +197,7 @@ pub(super) fn prepare_outputs(arguments: &CheckArguments) -> Result<(), Failure>
 pub(crate) struct Answers {
     objects: Vec<Answer>,
     cases: Vec<Case>,
+    worst: Option<RunOutcome>,
 }
 
 impl Answers {
@@ -218,20 +219,29 @@ impl Answers {
         }
 
         let next = input.and_then(|path| next_step(path, &answer, arguments));
-        let junit_case = answer.to_case();
         if arguments.json {
             self.objects.push(to_object(&answer, next, arguments));
         } else if arguments.reading.is_elle_cli {
-            print_like_elle_cli(&junit_case);
+            print_like_elle_cli(&answer.to_case());
         } else {
             terminal::verdict(&(answer.text() + &NextStep::line_of(next.as_ref())));
         }
-        self.add(junit_case);
+
+        // A test case has the whole report once more, which takes time to write.
+        match arguments.junit {
+            Some(_) => self.add(answer.to_case()),
+            None => self.count(answer.outcome()),
+        }
     }
 
     /// Counts a history's outcome, and keeps it for the JUnit file.
     pub(crate) fn add(&mut self, case: Case) {
+        self.count(case.outcome);
         self.cases.push(case);
+    }
+
+    fn count(&mut self, outcome: RunOutcome) {
+        self.worst = Some(self.worst.map_or(outcome, |worst| worst.worse(outcome)));
     }
 
     /// Prints the JSON of all files, writes the JUnit file, and returns the worst outcome.
@@ -242,10 +252,7 @@ impl Answers {
                 junit::write("testimony check", &self.cases, &[], out)
             }));
         }
-        let outcomes = self.cases.iter().map(|case| case.outcome);
-        outcomes
-            .reduce(RunOutcome::worse)
-            .unwrap_or(RunOutcome::Pass)
+        self.worst.unwrap_or(RunOutcome::Pass)
     }
 }
 
