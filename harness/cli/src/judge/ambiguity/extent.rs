@@ -7,6 +7,7 @@ use testimony_history::account::{Account, Concern};
 use testimony_history::{
     Answer, Call, Function, Micro, Model, Operation, Outcome, RecordedHistory, Value, Warning,
 };
+use testimony_report::evidence;
 
 use super::alternative::{Advice, Alternative, BaselineVerdict, Change, NoRewrite};
 use super::outsiders::matters;
@@ -107,7 +108,8 @@ fn counterexample_operations<'a>(
 }
 
 /// Whether other input files may belong to the same run. Only timestamps can show that two files
-/// cover the same period, and files that share a client are separate runs.
+/// cover the same period, and files that share a client are separate runs. The file of a
+/// counterexample has all that its answers rest on.
 fn may_share_run_with_other_files(
     file: &HistoryFile,
     counterexample: &[Operation<Call, Answer>],
@@ -116,6 +118,7 @@ fn may_share_run_with_other_files(
         .first()
         .is_some_and(|operation| operation.call.time.is_some());
     has_times
+        && !evidence::is_counterexample(&file.recording.header)
         && file
             .others()
             .next()
