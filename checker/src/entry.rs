@@ -251,7 +251,13 @@ fn decide_linearizability<'a, I: Clone + Eq, O: Clone + Eq>(
                 // `history` has not been simplified, so there is no separate original to quote.
                 let original = None;
                 shrink::find_counterexample(
-                    &*checker, history, original, &key, stuck_at, &budget, preface,
+                    &*checker,
+                    &|| history.clone(),
+                    original,
+                    &key,
+                    stuck_at,
+                    &budget,
+                    preface,
                 )
             })
         }

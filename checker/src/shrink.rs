@@ -7,7 +7,7 @@ pub(crate) mod reductions;
 mod shrinker;
 
 use rustc_hash::FxHashSet;
-use testimony_core::{History, Operation, Outcome, Position, RecordedHistory, Value};
+use testimony_core::{History, Operation, Outcome, RecordedHistory, Value};
 
 use crate::sorting::Sorting;
 use crate::spec::budget::{Budget, bytes_to_explain};
@@ -36,36 +36,44 @@ pub struct Preface {
 /// Reduces a consistency violation on `key` to a counterexample that is small enough for a person
 /// to read, double-checks it, and explains it in words.
 ///
-/// `stuck_at` is the operation at which the check failed, if known. If `history` has already been
-/// simplified, pass the `unsimplified` one too, so that the explanation quotes the real events.
+/// `history` is called again for the explanation, so that a long one is not held twice. `stuck_at`
+/// is the operation at which the check failed, if known. If the history has been simplified, pass
+/// the `unsimplified` one too, so that the explanation quotes the real events.
 pub(crate) fn find_counterexample<I: Clone + Eq, O: Clone + Eq>(
     checker: &dyn Judge<I, O>,
-    history: &History<I, O>,
+    history: &dyn Fn() -> History<I, O>,
     unsimplified: Option<History<I, O>>,
     key: &Option<Value>,
     stuck_at: Option<u32>,
     budget: &Budget,
     preface: &mut Preface,
 ) -> Verdict<I, O> {
+    let whole = history();
+    let failure_time = stuck_at.and_then(|op| whole.operations()[op as usize].returned);
+
     // Keys are independent, so only the operations on this one matter.
-    let on_key = select_key(checker, history, key);
-
-    // Processes were renumbered for the check, so restore the ids that the user knows.
-    let as_recorded = unsimplified.as_ref().unwrap_or(history);
-    let ops_to_shrink = with_client_ids(on_key, as_recorded);
-
-    // Shrinking removes operations and answers, so keep a full copy for the explanation.
-    let to_quote = History::from_operations(match unsimplified {
-        Some(recorded) => with_client_ids(recorded.operations().to_vec(), &recorded),
-        None => ops_to_shrink.clone(),
-    });
+    let on_key = select_key(checker, with_client_ids(whole, unsimplified.as_ref()), key);
 
     // Remove operations for as long as the remaining ones still show the violation.
-    let failure_time = stuck_at.and_then(|op| history.operations()[op as usize].returned);
-    let shrunk = shrink(checker, ops_to_shrink, &to_quote, failure_time, budget);
+    let mut shrinker = Shrinker::new(checker, budget, on_key, failure_time);
+    let mut shrunk = shrinker.shrink();
+
+    // Shrinking has removed operations and answers, which the explanation quotes.
+    let to_quote = &History::from_operations(match unsimplified {
+        Some(recorded) => with_client_ids(recorded, None),
+        None => select_key(checker, with_client_ids(history(), None), key),
+    });
+
+    // Erasing entries of an append-only log lowers the later offsets, so the remaining operations
+    // as recorded might show no contradiction. If so, start over and let no offset change.
+    if rests_on_erased_answers(checker, &shrunk, to_quote, budget) {
+        shrunk = shrinker
+            .restart_keeping_offsets(to_quote, failure_time)
+            .shrink();
+    }
 
     // If the double check fails, the bug is ours, and we must not blame the system under test.
-    match confirm_and_explain(checker, key, shrunk, &to_quote, budget, preface) {
+    match confirm_and_explain(checker, key, shrunk, to_quote, budget, preface) {
         Ok(counterexample) => Verdict::Illegal(Box::new(counterexample)),
         Err(problem) => Verdict::Undecided(evidence_failed(key, problem)),
     }
@@ -108,26 +116,6 @@ pub(crate) fn unshrunk_with_headline(
         operations: shown,
         original_operations: count,
     }))
-}
-
-/// Shrinks `operations` to a few that are still illegal.
-fn shrink<I: Clone + Eq, O: Clone + Eq>(
-    checker: &dyn Judge<I, O>,
-    operations: Vec<Operation<I, O>>,
-    original: &History<I, O>,
-    failure_time: Option<Position>,
-    budget: &Budget,
-) -> Shrunk<I, O> {
-    let mut shrinker = Shrinker::new(checker, budget, operations, failure_time);
-    let mut shrunk = shrinker.shrink();
-
-    // Erasing entries of an append-only log lowers the later offsets, so the remaining operations
-    // as recorded might show no contradiction. If so, start over and let no offset change.
-    if rests_on_erased_answers(checker, &shrunk, original, budget) {
-        shrinker = shrinker.restart_keeping_offsets(original, failure_time);
-        shrunk = shrinker.shrink();
-    }
-    shrunk
 }
 
 /// Checks a shrunk history again with a simpler algorithm, and writes the text for the user.
@@ -226,15 +214,18 @@ fn explain<I, O>(
 /// The operations on one key that may have happened, with `after` links among themselves.
 fn select_key<I: Clone, O: Clone>(
     judge: &dyn Judge<I, O>,
-    history: &History<I, O>,
+    all: Vec<Operation<I, O>>,
     key: &Option<Value>,
 ) -> Vec<Operation<I, O>> {
-    let all = history.operations();
     let keep: Vec<bool> = all
         .iter()
         .map(|op| !matches!(op.outcome, Outcome::Failed) && judge.key(&op.input) == *key)
         .collect();
-    let mut of_key = select(all, &keep);
+    let mut of_key = if keep.contains(&false) {
+        select(&all, &keep)
+    } else {
+        all
+    };
     for operation in &mut of_key {
         if matches!(operation.outcome, Outcome::Unknown) {
             operation.returned = None;
@@ -244,14 +235,22 @@ fn select_key<I: Clone, O: Clone>(
 }
 
 /// The operations with the processes that the file names. A history gives a process a new number
-/// after an unknown outcome, which no user knows. `history` must be the recorded one, because a
-/// simplified history has lost the mapping.
+/// after an unknown outcome, which no user knows. A simplified history has lost the mapping, and so
+/// needs the `unsimplified` one.
 fn with_client_ids<I, O>(
-    mut operations: Vec<Operation<I, O>>,
-    history: &History<I, O>,
+    history: History<I, O>,
+    unsimplified: Option<&History<I, O>>,
 ) -> Vec<Operation<I, O>> {
-    for operation in &mut operations {
-        operation.process = history.client(operation.process);
+    let recorded = unsimplified.unwrap_or(&history);
+    let clients = Vec::from_iter(
+        history
+            .operations()
+            .iter()
+            .map(|op| recorded.client(op.process)),
+    );
+    let mut operations = history.into_operations();
+    for (operation, client) in operations.iter_mut().zip(clients) {
+        operation.process = client;
     }
     operations
 }

@@ -180,7 +180,7 @@ impl<'a> ColumnCheck<'a> {
                 let last = furthest.map(|place| numbers[place as usize]);
                 return shrink::unshrunk(self.history.select(last.as_slice()), key, numbers.len());
             }
-            let rest = self.history.select(&numbers);
+            let rest = || self.history.select(&numbers);
             self.conclude_illegal(&rest, None, &key, furthest, preface)
         })
     }
@@ -189,7 +189,7 @@ impl<'a> ColumnCheck<'a> {
     /// operation whose return no order gets past, if it is known.
     fn conclude_illegal(
         &self,
-        history: &RecordedHistory,
+        history: &dyn Fn() -> RecordedHistory,
         recorded: Option<RecordedHistory>,
         key: &Option<Value>,
         furthest: Option<u32>,
@@ -234,7 +234,7 @@ impl<'a> ColumnCheck<'a> {
         let operations = self.keys.operations(conflict.register);
         let conclude = move |preface: &mut Preface| {
             let recorded = Some(self.history.select(&conflict.rows));
-            let small = conflict.history(self.history);
+            let small = || conflict.history(self.history);
             let verdict = self.conclude_illegal(&small, recorded, &key, None, preface);
             conflict.note(verdict, self.history, operations)
         };

@@ -7,7 +7,6 @@
 
 mod attempt;
 mod coverage;
-mod cycle;
 mod decide;
 mod delivery;
 pub(crate) mod guarantees;

@@ -153,8 +153,8 @@ impl Cutter<'_> {
         explained.or(Some(least))
     }
 
-    /// The `history` around `core`, if a brief attempt shows that it breaks the promise. The work is
-    /// charged to `total`.
+    /// The `history` around `core`, if a brief attempt shows that it breaks the promise. The work
+    /// is charged to `total`.
     fn judge(
         &self,
         core: &[u32],

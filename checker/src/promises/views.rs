@@ -44,6 +44,7 @@ pub(super) struct Groundwork {
     facts: OnceCell<(Rc<[OperationFacts]>, usize)>,
     /// The order from which the search starts.
     order: OnceCell<Vec<u32>>,
+    has_lagging_order: OnceCell<bool>,
 }
 
 impl Groundwork {
@@ -92,7 +93,10 @@ pub(super) fn decide(
     }
 
     let has_long_views = has_sums || contents == Contents::Set;
-    if has_long_views && pairs.is_none() && lagging::is_found(attempt, all) {
+    if has_long_views
+        && pairs.is_none()
+        && lagging::is_found(attempt, all, &groundwork.has_lagging_order)
+    {
         return Ok(());
     }
 

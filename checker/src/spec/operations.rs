@@ -47,7 +47,7 @@ pub(crate) fn select<I: Clone, O: Clone>(
     keep: &[bool],
 ) -> Vec<Operation<I, O>> {
     let mut numbers = vec![None; all.len()];
-    let mut selected: Vec<Operation<I, O>> = Vec::new();
+    let mut selected = Vec::with_capacity(keep.iter().filter(|&&is_kept| is_kept).count());
     for (number, operation) in all.iter().enumerate().filter(|(number, _)| keep[*number]) {
         let mut after = operation.after;
         while let Some(before) = after

@@ -178,7 +178,9 @@ fn counters_that_only_grow_are_judged_as_defined_across_keys() {
                 of_key.push(random.random_range(1..4));
                 (Function::Add, of_key.last().copied().map(Value::Int))
             } else {
-                let seen = of_key.iter().filter(|_| random.random_bool(0.7));
+                let seen = of_key
+                    .iter()
+                    .map(|add| add * i64::from(random.random_bool(0.7)));
                 answer.value = Some(Value::Int(seen.sum()));
                 (Function::Read, None)
             };

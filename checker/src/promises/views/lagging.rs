@@ -5,6 +5,8 @@
 //! even where the answers have to tell the order of concurrent updates. This attempt refutes
 //! nothing.
 
+use std::cell::OnceCell;
+
 use rustc_hash::FxHashMap;
 
 use crate::promises::attempt::{Attempt, excerpt};
@@ -16,8 +18,13 @@ use crate::spec::operations::{Recorded, answer};
 const STEPS_BASE: u64 = 10_000;
 const STEPS_PER_OPERATION: u64 = 50;
 
-/// Whether a brief attempt finds such an order.
-pub(super) fn is_found(attempt: &Attempt<'_>, all: &[Recorded]) -> bool {
+/// Whether a brief attempt finds such an order. A result that no limit has cut short is kept in
+/// `known`, since it is the same for every promise.
+pub(super) fn is_found(attempt: &Attempt<'_>, all: &[Recorded], known: &OnceCell<bool>) -> bool {
+    if let Some(&is_found) = known.get() {
+        return is_found;
+    }
+
     let mut last_updates = FxHashMap::default();
     let mut backdated = all.to_vec();
     for (op, is_update) in backdated.iter_mut().zip(attempt.update_flags(all)) {
@@ -33,6 +40,10 @@ pub(super) fn is_found(attempt: &Attempt<'_>, all: &[Recorded]) -> bool {
 
     let steps = STEPS_BASE + STEPS_PER_OPERATION * all.len() as u64;
     let brief = attempt.within(steps.min(attempt.limits().steps / 4));
-    let witness = brief.witness(&backdated, attempt);
-    witness.is_ok_and(|witness| joint::merges(all, &witness, &joint::in_sessions(all)))
+    let is_found = match brief.witness(&backdated, attempt) {
+        Ok(witness) => joint::merges(all, &witness, &joint::in_sessions(all)),
+        Err(None) => false,
+        Err(Some(_)) => return false,
+    };
+    *known.get_or_init(|| is_found)
 }

@@ -57,14 +57,7 @@ pub(super) fn explain_all(
 
     let (mut keys, places) = place_updates(rules, order);
     let count = narrow(places.iter().flatten().count());
-
-    let mut sessions = FxHashMap::<u64, Session>::default();
-    for (op, place) in rules.all.iter().zip(&places).rev() {
-        let coming = &mut sessions.entry(op.process).or_default().coming;
-        if let Some(place) = *place {
-            coming.push(coming.last().map_or(place, |&later| later.min(place)));
-        }
-    }
+    let mut sessions = sessions_at_the_start(rules, &places);
 
     let (keeps_views, keeps_updates) = rules.session_keeps();
     let may_add_own = matches!(promise, Promise::ReadYourWrites | Promise::Causal);
@@ -167,6 +160,21 @@ fn place_updates(rules: &PromiseRules<'_>, order: &[u32]) -> (Vec<KeyPrefixes>, 
         }
     }
     (keys, places)
+}
+
+/// The session of each client before its first call. `places` has those of all updates.
+fn sessions_at_the_start(
+    rules: &PromiseRules<'_>,
+    places: &[Option<u32>],
+) -> FxHashMap<u64, Session> {
+    let mut sessions = FxHashMap::<u64, Session>::default();
+    for (op, place) in rules.all.iter().zip(places).rev() {
+        let coming = &mut sessions.entry(op.process).or_default().coming;
+        if let Some(place) = *place {
+            coming.push(coming.last().map_or(place, |&later| later.min(place)));
+        }
+    }
+    sessions
 }
 
 impl KeyPrefixes {

@@ -127,7 +127,7 @@ pub(super) fn outnumbered_sum(rules: &PromiseRules<'_>) -> Option<Suspects> {
     answers.order_by_key(|seen| (seen.key, seen.sum));
 
     for of_key in answers.chunk_by(|one, other| one.key == other.key) {
-        // By session: its answer after the most adds, among those that show at most the present sum.
+        // By session: its answer after the most adds, among those up to the present sum.
         let mut latest = FxHashMap::<u64, &SeenSum>::default();
         let mut total = 0;
         for seen in of_key {

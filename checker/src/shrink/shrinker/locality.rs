@@ -5,7 +5,7 @@ use testimony_core::{Operation, Position, Value};
 
 use super::{CHECK_FACTOR, CHECK_STEPS, LONG, PHASE_FACTOR, SMALL, STEPS_PER_OPERATION, Shrinker};
 use crate::shrink::reductions::{Anchor, Folded, LATEST, Lead, SUMMED_UP};
-use crate::spec::operations::{open, prefix, select};
+use crate::spec::operations::{filter, open, prefix, select};
 use crate::spec::verdict::Note;
 
 /// The budget for narrowing a long history, in passes over all its operations.
@@ -54,7 +54,8 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
         };
         let index = self.current[first].call.index;
         let until = self.current[then].returned?;
-        self.start_within(self.prefix(until), |shrinker| {
+        let since = self.current[first.saturating_sub(NEARBY)].called;
+        self.start_within(self.between(since, until), |shrinker| {
             shrinker.place_of(index).is_some_and(|place| {
                 let anchor = shrinker.reductions.anchor(&shrinker.current[place], None);
                 anchor.is_some_and(|anchor| shrinker.start_at(place, &anchor))
@@ -108,12 +109,18 @@ impl<I: Clone + Eq, O: Clone + Eq> Shrinker<'_, I, O> {
             return false;
         };
         let since = first.called;
-        let is_near = |op: &Operation<I, O>| op.returned.is_none_or(|returned| returned >= since);
-        let keep: Vec<bool> = self.current.iter().map(is_near).collect();
-        let nearby = select(&self.current, &keep);
-        let nearby = prefix(&nearby, until, |op| self.judge.is_pure(op));
+        let nearby = self.between(since, until);
         let found = self.start_within(nearby, |shrinker| shrinker.anchor_near_the_end(since));
         found.is_some()
+    }
+
+    /// The prefix up to `until`, without what returned before `since`. An anchor from then on would
+    /// drop that anyway.
+    fn between(&self, since: Position, until: Position) -> Vec<Operation<I, O>> {
+        let is_near = |op: &Operation<I, O>| op.returned.is_none_or(|returned| returned >= since);
+        prefix(&filter(&self.current, is_near), until, |op| {
+            self.judge.is_pure(op)
+        })
     }
 
     /// Drops as much of the beginning as possible, and allows every state that it could have led

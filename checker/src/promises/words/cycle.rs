@@ -4,9 +4,9 @@ use std::collections::VecDeque;
 
 use testimony_core::Promise;
 
-use super::attempt::predecessors;
-use super::needs::OperationFacts;
 use crate::consistency::need::Ending;
+use crate::promises::attempt::predecessors;
+use crate::promises::needs::OperationFacts;
 use crate::spec::explanation::{CycleEdge, Why};
 use crate::spec::operations::{Recorded, precedes};
 

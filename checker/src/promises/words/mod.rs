@@ -1,11 +1,12 @@
 //! Puts a promise, and the operations that break it, into sentences.
 
+mod cycle;
+
 use std::time::Duration;
 
 use testimony_core::{Function, Origin, Promise, RecordedHistory, Value};
 
 use super::attempt::{Attempt, MissedOperation, by_key};
-use super::cycle;
 use super::needs::{OperationFacts, needs_by_operation};
 use super::shrink::BrokenPromise;
 use super::timed::{has_renewed, is_refusal};
