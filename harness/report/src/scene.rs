@@ -396,8 +396,8 @@ fn omit_unobserved_if_many<'a>(
     }
 }
 
-/// The operations that may get a row. A counter's counterexample includes every add. If such sources
-/// are many, only the operations that the explanation names are shown.
+/// The operations that may get a row. A counter's counterexample includes every add. If such
+/// sources are many, only the operations that the explanation names are shown.
 fn operations_for_rows(counterexample: &Counterexample) -> Vec<Recorded> {
     let all = counterexample.operations.operations();
     let named = named_by_explanation(counterexample);

@@ -114,20 +114,19 @@ fn detect_lines(bytes: &[u8], start: &str, line: &str, options: &ReadOptions) ->
     }
 }
 
-/// The lines of a text that log an event of Jepsen's.
-fn logged_events(bytes: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
+fn lines_of(bytes: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     bytes
         .split(|byte| *byte == b'\n')
         .map(String::from_utf8_lossy)
-        .filter(|line| jepsen::logged(line).is_some())
 }
 
 fn is_log(bytes: &[u8]) -> bool {
-    logged_events(bytes).next().is_some()
+    lines_of(bytes).any(|line| jepsen::logged(&line).is_some())
 }
 
+/// Whether every line that logs an event of Jepsen's has one that Porcupine reads.
 fn is_porcupine_log(bytes: &[u8]) -> bool {
-    logged_events(bytes).all(|line| porcupine::has_event(&line))
+    lines_of(bytes).all(|line| porcupine::has_event(&line) || jepsen::logged(&line).is_none())
 }
 
 /// Whether the first line has the one key that every header has.

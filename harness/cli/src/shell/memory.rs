@@ -1,19 +1,21 @@
 //! How much memory the machine can spare.
 
 use std::fs;
+use std::sync::LazyLock;
 
 /// The memory limit if the free memory cannot be found out: 4 GB.
 const FALLBACK_BYTES: u64 = 4_000_000_000;
 
-/// Half of the memory that is free, in bytes: of the machine, or of the control group if that has
-/// less.
+/// Half of the memory that was free at the first call, in bytes: of the machine, or of the control
+/// group if that has less.
 pub(crate) fn half_of_free() -> u64 {
-    let machine = fs::read_to_string("/proc/meminfo");
-    let machine = machine.ok().and_then(|text| available(&text));
-    let free = [machine, free_in_cgroup(), address_space()]
-        .into_iter()
-        .flatten()
-        .min();
+    // The kernel takes as long to write these files as a short history takes to check.
+    static FREE: LazyLock<Option<u64>> = LazyLock::new(|| {
+        let machine = fs::read_to_string("/proc/meminfo");
+        let machine = machine.ok().and_then(|text| available(&text));
+        machine.into_iter().chain(free_in_cgroup()).min()
+    });
+    let free = FREE.iter().copied().chain(address_space()).min();
     free.map_or(FALLBACK_BYTES, |free| free / 2)
 }
 
