@@ -193,7 +193,7 @@ fn with_progress(
             humantime::format_duration(limits.whole_time())
         );
     }
-    waiting::during(&what, limits.time(), || judge(file, &limits))
+    waiting::during(what, limits.time(), || judge(file, &limits))
 }
 
 /// Builds the shell command that repeats this check, such as `testimony check h.jsonl --model kv`.

@@ -26,11 +26,14 @@ pub(crate) fn resident() -> Option<u64> {
 
 /// What is left of a limit on this process's address space, as `ulimit -v` sets it.
 fn address_space() -> Option<u64> {
-    let limits = fs::read_to_string("/proc/self/limits").ok()?;
-    let line = limits
-        .lines()
-        .find_map(|line| line.strip_prefix("Max address space"))?;
-    let limit: u64 = line.split_whitespace().next()?.parse().ok()?;
+    static LIMIT: LazyLock<Option<u64>> = LazyLock::new(|| {
+        let limits = fs::read_to_string("/proc/self/limits").ok()?;
+        let line = limits
+            .lines()
+            .find_map(|line| line.strip_prefix("Max address space"))?;
+        line.split_whitespace().next()?.parse().ok()
+    });
+    let limit = (*LIMIT)?;
     let size = kilobytes(&fs::read_to_string("/proc/self/status").ok()?, "VmSize:")?;
     Some(limit.saturating_sub(size))
 }

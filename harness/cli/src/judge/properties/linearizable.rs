@@ -26,6 +26,9 @@ use crate::shell::stopwatch::Stopwatch;
 /// and time.
 const ACROSS_KEYS_MAX: usize = 20_000;
 
+/// Fewer operations are examined in less time than a thread takes to start.
+const WORTH_A_THREAD: usize = 500;
+
 pub(in crate::judge) struct Linearizability(pub(in crate::judge) CertaintyTest);
 
 impl Check for Linearizability {
@@ -110,8 +113,8 @@ fn explain_from_events(
     }
 }
 
-/// Judges each key by itself. Examining an illegal history takes as long as shrinking it, so both
-/// run at once.
+/// Judges each key by itself. Examining an illegal history takes as long as shrinking it, so in a
+/// long one both run at once.
 fn judge_each_key(file: &HistoryFile, limits: &Limits) -> DetailedJudgement {
     let watch = Stopwatch::start();
     let (budget, deadline) = limits.start();
@@ -130,17 +133,24 @@ fn judge_each_key(file: &HistoryFile, limits: &Limits) -> DetailedJudgement {
         detailed.detail.examination = Some(Err("the memory limit leaves no room".to_owned()));
         return detailed;
     }
-    thread::scope(|scope| {
-        let examining = scope.spawn(|| examined(file, limits));
-        let mut detailed = DetailedJudgement::conclude(decision, seconds);
-        let examination = examining
-            .join()
-            .unwrap_or_else(|panic| resume_unwind(panic));
-        detailed.detail.has_other_answers =
-            examination.is_ok() && file.history.rows().iter().any(is_other_answer);
-        detailed.detail.examination = Some(examination);
-        detailed
-    })
+    let (mut detailed, examination) = if file.history.len() < WORTH_A_THREAD {
+        let detailed = DetailedJudgement::conclude(decision, seconds);
+        (detailed, examined(file, limits))
+    } else {
+        thread::scope(|scope| {
+            let examining = scope.spawn(|| examined(file, limits));
+            let detailed = DetailedJudgement::conclude(decision, seconds);
+            let examination = examining.join();
+            (
+                detailed,
+                examination.unwrap_or_else(|panic| resume_unwind(panic)),
+            )
+        })
+    };
+    detailed.detail.has_other_answers =
+        examination.is_ok() && file.history.rows().iter().any(is_other_answer);
+    detailed.detail.examination = Some(examination);
+    detailed
 }
 
 /// Whether an operation that is no read tells something about its object.
