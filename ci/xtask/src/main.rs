@@ -73,8 +73,7 @@ enum Task {
     /// Hunt every planted bug and every correct protocol, and put the results into the
     /// documentation.
     Hunts(hunts::Hunts),
-    /// Shrink a red run of every planted bug on real servers, and put the results into the
-    /// documentation.
+    /// Shrink a red run of every planted bug on real servers, and print how far it got.
     Shrinking(shrinking::Shrinking),
     /// Hunt blind for public bugs in released code, and put the results into the documentation.
     ///
@@ -112,15 +111,14 @@ enum Task {
     Matrix(Matrix),
     /// Measure one claim of the virtual lab, and fail unless it holds.
     Claim(ClaimArgs),
-    /// Run and replay each packaged system and example in the virtual lab, and put the table into
-    /// the documentation.
+    /// Run and replay each packaged system and example in the virtual lab, and fail unless
+    /// each replay is equal.
     Replays {
         /// Only the systems that have this text in their name.
         #[arg(default_value = "")]
         name: String,
     },
-    /// Hunt, replay, shrink and confirm races between two instructions, hunt correct systems, and
-    /// put the tables into the documentation.
+    /// Hunt, replay, shrink and confirm races between two instructions, and hunt correct systems.
     ///
     /// It takes about two hours on two cores, and exits with 1 if a claim does not hold.
     Races(measure::races::Races),
@@ -176,13 +174,13 @@ fn run(task: &Task) -> Result<ExitCode> {
         Task::Soak(random_tests) => random_tests.run(),
         Task::Matrix(server_tests) => return Ok(exit_code(server_tests.run())),
         Task::Claim(sandbox_test) => return Ok(exit_code(sandbox_test.run())),
-        Task::Replays { name } => return Ok(exit_code(systems::replays::update_docs(name))),
+        Task::Replays { name } => return Ok(exit_code(systems::replays::run(name))),
 
         // Measure how well bugs are found, and how far failing tests are minimised.
         Task::Hunts(planted_bug_search) => planted_bug_search.update_docs(),
         Task::KnownBugs(real_bug_search) => return Ok(exit_code(real_bug_search.run())),
         Task::Races(race_condition_search) => return Ok(exit_code(race_condition_search.run())),
-        Task::Shrinking(minimisation) => minimisation.update_docs(),
+        Task::Shrinking(minimisation) => minimisation.run(),
 
         // Measure performance.
         Task::BuildCost { against } => build_cost::compare(against),

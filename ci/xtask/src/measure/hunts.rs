@@ -258,7 +258,7 @@ impl Hunts {
             Measurement::RealCorrect { target, lab } => {
                 self.hunt_correct_target(program, target, lab, REAL_RUNS, REAL.runs)
             }
-            Measurement::Unseen(list) => self.unseen(program, list),
+            Measurement::Unseen(list) => unseen::measure(program, list),
         }
     }
 

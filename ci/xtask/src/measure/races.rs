@@ -1,5 +1,4 @@
-//! Measures what the virtual lab does about races between two instructions, and writes the results
-//! into the documentation.
+//! Measures what the virtual lab does about races between two instructions.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -9,10 +8,8 @@ use clap::{Args, ValueEnum};
 use serde_json::Value;
 
 use crate::launcher::{Ended, Launch, PASS, VIOLATION};
-use crate::region;
 use crate::toolbox;
 
-const FILE: &str = "harness/docs/virtual-results.md";
 const HUNT: [&str; 4] = ["hunt", "--lab", "virtual", "--no-shrink"];
 const FIRST_SEEDS: [&str; 3] = ["0", "1000", "2000"];
 const REPLAYS: usize = 20;
@@ -106,7 +103,7 @@ struct RaceTrial<'a> {
 }
 
 impl Races {
-    /// Tests the documentation's claims about finding races, and returns whether all of them hold.
+    /// Tests the claims about finding races, and returns whether all of them hold.
     pub(crate) fn run(&self) -> Result<bool> {
         let program = std::path::absolute(toolbox::testimony_binary()?)?;
 
@@ -197,11 +194,10 @@ impl<'a> RaceTrial<'a> {
         launch.run()
     }
 
-    fn record_result(&mut self, column: &str, cell: &str, holds: bool) -> Result<()> {
+    fn record_result(&mut self, column: &str, cell: &str, holds: bool) {
         let remark = if holds { "" } else { " (WRONG)" };
         toolbox::print(&format!("{}, {column}: {cell}{remark}", self.name));
         self.failures += usize::from(!holds);
-        region::set_cell(FILE, self.name, column, cell)
     }
 
     /// Records how long it takes to find the system's planted race from each of the `FIRST_SEEDS`.
@@ -221,7 +217,7 @@ impl<'a> RaceTrial<'a> {
         }
 
         let is_always_found = failing_runs.len() == FIRST_SEEDS.len();
-        self.record_result("found after", &times.join(", "), is_always_found)?;
+        self.record_result("found after", &times.join(", "), is_always_found);
         let first_failing_run = failing_runs.into_iter().next();
         first_failing_run.context("no hunt has found the race")
     }
@@ -249,7 +245,8 @@ impl<'a> RaceTrial<'a> {
             "equal replays",
             &format!("{equal} of {REPLAYS}"),
             equal == REPLAYS,
-        )
+        );
+        Ok(())
     }
 
     /// A run's history, its holds, and its plan with the digest of all its system calls.
@@ -278,7 +275,7 @@ impl<'a> RaceTrial<'a> {
         let shrunk = "shrunk/latest";
         let before = self.breakpoints_of(red)?;
         let after = self.breakpoints_of(shrunk)?;
-        self.record_result("breakpoints", &format!("{before} to {after}"), after == 1)?;
+        self.record_result("breakpoints", &format!("{before} to {after}"), after == 1);
         let holds = fs::read_to_string(self.path(&format!("{shrunk}/holds.jsonl")))?;
         let holds = holds.lines().flat_map(serde_json::from_str::<Value>);
         let frame = holds
@@ -288,7 +285,7 @@ impl<'a> RaceTrial<'a> {
             "held in",
             &format!("`{}`", frame.as_deref().unwrap_or("?")),
             frame.is_some(),
-        )?;
+        );
         Ok(shrunk.to_owned())
     }
 
@@ -297,7 +294,7 @@ impl<'a> RaceTrial<'a> {
         let confirmed = self.testimony(&["confirm", red])?;
         let rate = confirmed.field("rate");
         let cell = format!("{} of {}", rate["hits"], rate["runs"]);
-        self.record_result("rate", &cell, confirmed.code == Some(VIOLATION))?;
+        self.record_result("rate", &cell, confirmed.code == Some(VIOLATION));
         let source = fs::read_to_string(self.path(store.source))?;
         let [old, new] = store.unrelated_change;
         ensure!(source.contains(old), "{} has no line {old:?}", store.source);
@@ -311,7 +308,7 @@ impl<'a> RaceTrial<'a> {
             let json: Value = tested.json().unwrap_or_default();
             let result = json["result"].as_str().unwrap_or("no result");
             let cell = format!("{result} after {} runs", json["made"]);
-            self.record_result(column, &cell, result == expected)?;
+            self.record_result(column, &cell, result == expected);
         }
         Ok(())
     }
@@ -330,7 +327,8 @@ impl<'a> RaceTrial<'a> {
         let json: Value = hunt.json().unwrap_or_default();
         let outcome = json["outcome"].as_str().unwrap_or("no result");
         let cell = format!("{outcome}, {} runs", json["runs"]);
-        self.record_result("ten minutes", &cell, hunt.code == Some(PASS))
+        self.record_result("ten minutes", &cell, hunt.code == Some(PASS));
+        Ok(())
     }
 
     /// Compares how many seeds a hunt runs with breakpoints and without. Both hunts go on at the
@@ -346,7 +344,8 @@ impl<'a> RaceTrial<'a> {
             toolbox::side_by_side(scenarios, |scenario| self.count_seeds(scenario))?;
         let pace = with / without;
         let cell = format!("{with} to {without}: {pace:.2}");
-        self.record_result("pace", &cell, pace >= PACE_MIN)
+        self.record_result("pace", &cell, pace >= PACE_MIN);
+        Ok(())
     }
 
     /// How many seeds a hunt with one job runs in its time.

@@ -1,5 +1,4 @@
-//! Measures how far `testimony shrink` gets with each planted bug on real servers, and writes the
-//! results into the documentation.
+//! Measures how far `testimony shrink` gets with each planted bug on real servers.
 
 use std::fs;
 use std::path::Path;
@@ -11,11 +10,8 @@ use serde_json::Value;
 use super::campaigns::{targets, text};
 use super::hunts::NEED_THE_AUDIT;
 use crate::launcher::{self, PASS, VIOLATION};
-use crate::region;
 use crate::toolbox;
 
-const FILE: &str = "targets/consensus/docs/bugs.md";
-const COLUMN: &str = "shrinking";
 const RUN: &str = "run --lab virtual --nemesis all --nodes 3 --rate 50 --jobs 1 --no-regressions";
 /// A run is small enough with at most this many injections.
 const INJECTIONS_MAX: usize = 4;
@@ -34,8 +30,8 @@ pub(crate) struct Shrinking {
 }
 
 impl Shrinking {
-    /// Measures, and sets each cell as soon as it is known.
-    pub(crate) fn update_docs(&self) -> Result<()> {
+    /// Measures, and prints each result as soon as it is known.
+    pub(crate) fn run(&self) -> Result<()> {
         let program = toolbox::testimony_binary()?;
         let mut measured = 0;
         for target in targets(&program)? {
@@ -43,19 +39,18 @@ impl Shrinking {
             for bug in bugs.filter_map(Value::as_str) {
                 let is_chosen = self.bug.is_empty() || self.bug.iter().any(|chosen| chosen == bug);
                 if is_chosen && !NEED_THE_AUDIT.contains(&bug) {
-                    let cell = self.measure(&program, &text(&target, "name"), bug)?;
-                    toolbox::say(&format!("{bug}: {cell}"));
-                    region::set_cell(FILE, &format!("`{bug}`"), COLUMN, &cell)?;
+                    let result = self.measure(&program, &text(&target, "name"), bug)?;
+                    toolbox::print(&format!("{bug}: {result}"));
                     measured += 1;
                 }
             }
         }
-        ensure!(measured > 0, "the table has no such planted bug");
+        ensure!(measured > 0, "there is no such planted bug");
         Ok(())
     }
 
     /// Finds a run that shows a planted bug, and measures how many of its faults shrinking removes.
-    /// Returns the table's cell, such as `12 to 3, within 30 s`.
+    /// Returns a text such as `12 to 3, within 30 s`.
     fn measure(&self, program: &Path, target: &str, bug: &str) -> Result<String> {
         let folder = toolbox::root().join("target").join("shrinking").join(bug);
         // Delete earlier results, or `shrink` would resume from them.
@@ -75,7 +70,7 @@ impl Shrinking {
     }
 }
 
-/// Shrinks a run into `out` until few faults are left or the time is up. Returns the table's cell.
+/// Shrinks a run into `out` until few faults are left or the time is up.
 fn shrink_until_small(program: &Path, failing_run: &str, out: &str) -> Result<String> {
     let faults_before = count_injections(failing_run)?;
     let mut faults_after = faults_before;

@@ -1,5 +1,4 @@
-//! Runs and replays each packaged system and each example in the virtual lab, and writes the table
-//! of the results.
+//! Runs and replays each packaged system and each example in the virtual lab.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,16 +7,14 @@ use anyhow::{Context, Result, ensure};
 
 use super::recording::Recording;
 use super::runner::Runner;
-use crate::region;
 use crate::toolbox;
 
-const FILE: &str = "harness/docs/virtual-results.md";
 const ROWS: &str = "ci/systems/replays";
 const OPTIONS: &[&str] = &["--lab", "virtual", "--seed", "1"];
 
-/// Measures the rows whose name has the text `only`, and sets each cell as soon as it is known.
-/// Returns whether each run had a verdict and an equal replay.
-pub(crate) fn update_docs(only: &str) -> Result<bool> {
+/// Tests the rows whose name has the text `only`. Returns whether each run had a verdict and an
+/// equal replay.
+pub(crate) fn run(only: &str) -> Result<bool> {
     let runner = Runner::new(&toolbox::testimony_binary()?)?;
     let rows = fs::read_to_string(toolbox::root().join(ROWS)).context(ROWS)?;
     let rows = rows.lines().filter(|line| !line.starts_with('#'));
@@ -34,8 +31,8 @@ pub(crate) fn update_docs(only: &str) -> Result<bool> {
     Ok(all_hold)
 }
 
-/// Tests that a run is repeatable: makes it, replays it, and fills the row `name` of the
-/// documentation's table. Returns whether the run had a verdict and the replay was identical.
+/// Tests that a run is repeatable: makes it, replays it, and prints what that took. Returns
+/// whether the run had a verdict and the replay was identical.
 fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
     toolbox::say(&format!("{name}: testimony run{arguments}"));
     let folder_name = name.replace(|letter: char| !letter.is_alphanumeric(), "");
@@ -43,7 +40,6 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
 
     let words: Vec<&str> = arguments.split_whitespace().collect();
     let first = runner.run(&words, OPTIONS, &out.join("first"))?;
-    region::set_cell(FILE, name, "verdict", &first.outcome())?;
     if !first.has_verdict() {
         toolbox::say(&first.log);
         return Ok(false);
@@ -56,8 +52,12 @@ fn measure(runner: &Runner, name: &str, arguments: &str) -> Result<bool> {
 
     // Time the replay, because a first run also builds its recipe, and runs a finding twice.
     let comparison = if is_equal { "equal" } else { "differs" };
-    let cells = write_cells(name, comparison, recording.seconds()?, replay.cpu_seconds)?;
-    toolbox::print(&format!("{name}: {}, {cells}", first.outcome()));
+    toolbox::print(&format!(
+        "{name}: {}, {comparison}, {:.0} s of virtual time, {:.1} s of processor time",
+        first.outcome(),
+        recording.seconds()?,
+        replay.cpu_seconds
+    ));
     Ok(is_equal)
 }
 
@@ -77,19 +77,4 @@ fn is_identical(replay: &Recording, original: &Recording) -> Result<bool> {
     Ok(read_history(&replay.0) == read_history(&original.0)
         && replay.exact_digest()?.is_some()
         && replay.exact_digest()? == original.exact_digest()?)
-}
-
-/// Writes a replay's results into the table's `row`, and returns them as `equal, 30 s, 1.5 s`.
-fn write_cells(
-    row: &str,
-    comparison: &str,
-    virtual_seconds: f64,
-    cpu_seconds: f64,
-) -> Result<String> {
-    let virtual_time = format!("{virtual_seconds:.0} s");
-    let cpu_time = format!("{cpu_seconds:.1} s");
-    region::set_cell(FILE, row, "replay", comparison)?;
-    region::set_cell(FILE, row, "virtual time", &virtual_time)?;
-    region::set_cell(FILE, row, "processor time", &cpu_time)?;
-    Ok(format!("{comparison}, {virtual_time}, {cpu_time}"))
 }

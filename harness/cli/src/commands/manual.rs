@@ -137,7 +137,6 @@ const PARTS: &[(&str, &[Page])] = &[
             "pages/checker/benchmarks",
             "pages/consensus/costs",
             "pages/harness/maelstrom-results",
-            "pages/harness/virtual-results",
             "pages/known-bugs/known-bugs",
             "pages/known-bugs/library-hunts",
             "pages/known-bugs/etcd-snapshot-rename",

@@ -7,31 +7,27 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-use super::{Hunts, Starts, hunt, write_cell};
+use super::{Starts, hunt};
 use crate::toolbox;
 
-const COLUMN: &str = "found in 30 s of a core";
 const LIMIT: f64 = 30.0;
 const FIRST_SEED: u64 = 1_000;
 /// The runs of one batch. The limit of time is checked between batches.
 const BATCH: u64 = 40;
 
-impl Hunts {
-    /// Hunts each held-out bug in `list`, and writes how many were found into the row named after
-    /// that file. Each line has a value of `UNSEEN_BUG` and a target.
-    pub(super) fn unseen(&self, program: &Path, list: &Path) -> Result<()> {
-        let text = std::fs::read_to_string(list).with_context(|| list.display().to_string())?;
-        let row = list.file_stem().unwrap_or_default().to_string_lossy();
-        let mut starts = Starts::read(&self.read_cell(&row, COLUMN)?);
-        for line in text.lines().skip(usize::try_from(starts.made)?) {
-            let words = line.split_once(' ');
-            let (bug, target) =
-                words.with_context(|| format!("`{line}` is not a bug and its target"))?;
-            starts.add(time_to_find(program, bug, target)?);
-            write_cell(&row, COLUMN, &starts.to_string())?;
-        }
-        Ok(())
+/// Hunts each held-out bug in `list`, and prints how many were found. Each line has a value of
+/// `UNSEEN_BUG` and a target.
+pub(super) fn measure(program: &Path, list: &Path) -> Result<()> {
+    let text = std::fs::read_to_string(list).with_context(|| list.display().to_string())?;
+    let mut starts = Starts::default();
+    for line in text.lines() {
+        let words = line.split_once(' ');
+        let (bug, target) =
+            words.with_context(|| format!("`{line}` is not a bug and its target"))?;
+        starts.add(time_to_find(program, bug, target)?);
     }
+    toolbox::print(&format!("{}: {starts}", list.display()));
+    Ok(())
 }
 
 fn time_to_find(program: &Path, bug: &str, target: &str) -> Result<Option<f64>> {

@@ -11,15 +11,9 @@ use crate::region;
 
 const FILE: &str = "targets/known-bugs/docs/known-bugs.md";
 
-/// Rewrites the page, and returns its tables.
+/// Rewrites the page from the saved results. Returns its tables, and one of the newest versions,
+/// which are not hunted again for each release.
 pub(super) fn write(systems: &[System]) -> Result<String> {
-    let tables = tables(systems)?;
-    region::replace(FILE, "known-bugs", &tables)?;
-    Ok(tables)
-}
-
-/// Renders the saved results of all systems as Markdown.
-fn tables(systems: &[System]) -> Result<String> {
     let mut page = ResultsPage::default();
     for system in systems {
         let results = Results::read(system)?;
@@ -28,10 +22,14 @@ fn tables(systems: &[System]) -> Result<String> {
         }
         page.newest.extend(newest_rows(system, &results));
     }
-    Ok(page.to_markdown())
+
+    let tables = page.to_markdown();
+    region::replace(FILE, "known-bugs", &tables)?;
+    let head = "system | newest | Testimony | lab | judged runs | unjudged | findings | remark";
+    Ok(format!("{tables}\n\n{}", table(head, &page.newest)))
 }
 
-/// The rows of the page's three tables, and the numbers of bugs for its headline.
+/// The rows of the three tables, and the numbers of bugs for its headline.
 #[derive(Default)]
 struct ResultsPage {
     bugs: Vec<String>,
@@ -71,15 +69,11 @@ impl ResultsPage {
 
     fn to_markdown(&self) -> String {
         let bugs_head = "bug | buggy → fixed | symptom | Testimony | lab | runs to find | fixed version | counts";
-        let newest_head =
-            "system | version | Testimony | lab | judged runs | unjudged | findings | remark";
         let parts = [
             self.headline(),
             table(bugs_head, &self.bugs),
             "## What makes the other bugs hard".to_owned(),
             table("bug | obstacle", &self.obstacles),
-            "## The newest tested releases".to_owned(),
-            table(newest_head, &self.newest),
         ];
         parts.join("\n\n")
     }
