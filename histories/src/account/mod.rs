@@ -16,6 +16,10 @@ use testimony_core::{Place, Warning};
 use crate::reading::definition::{Entry, Reading};
 use crate::reading::fields::Part;
 
+/// The fields that mark a final read, as Jepsen's `:final? true` does. The checks of convergence
+/// read them, so they leave no doubt.
+pub const FINAL_MARKS: [&str; 2] = ["final", "final?"];
+
 /// How a foreign file was read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Account {

@@ -16,7 +16,7 @@ use super::rules::synonyms::{GET_AND_SET, PUT_IF_ABSENT, returns_value_or_null, 
 use super::unpacking::Events;
 use super::updates::inference::ClauseInference;
 use crate::account::unread::{self, FileFacts, Profile};
-use crate::account::{Account, Concern, Doubt};
+use crate::account::{Account, Concern, Doubt, FINAL_MARKS};
 use crate::reading::definition::{Clause, Entry};
 use crate::reading::fields::{Part, Unit};
 use crate::reading::outcomes::Meaning;
@@ -292,6 +292,7 @@ impl Interpreter<'_> {
         // Skip the fields that may hold an update's condition, which have had their doubts already.
         let mut fields_to_doubt = fields.clone();
         fields_to_doubt.retain(|(name, _)| !self.may_be_clause(name, file));
+        fields_to_doubt.retain(|(name, _)| !FINAL_MARKS.contains(&&***name));
         if self.model() != Some(Model::Own) {
             reject_keys_inside_urls(&fields_to_doubt, file)?;
         }

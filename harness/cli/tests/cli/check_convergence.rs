@@ -87,6 +87,14 @@ fn marked_reads_are_final_in_a_history_without_times() {
 }
 
 #[test]
+fn the_mark_of_a_few_final_reads_leaves_no_doubt() {
+    let mut all = vec!["0 add 2"];
+    all.extend(["1 read nil -> 2"; 6]);
+    all.extend(["0 add 3", "1 read nil :final? true -> 2"]);
+    check(&calls(&all), "--model g-counter", 1, &["5"]);
+}
+
+#[test]
 fn a_counterexample_keeps_its_promise_and_its_final_reads() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     file(folder.path(), "h.edn", spreading([(9, "[]"), (10, "[1]")]));

@@ -3,6 +3,7 @@
 use testimony_checker::promises::check_recording;
 use testimony_checker::promises::one_pass::{Census, Circumstances, judge, last_reads};
 use testimony_checker::{Budget, Judgement};
+use testimony_history::account::FINAL_MARKS;
 use testimony_history::{Event, Kind, Operation, Promise, Recording, Value};
 use testimony_report::healed_at;
 
@@ -100,9 +101,8 @@ fn find_marked_reads(file: &mut HistoryFile, end: u64) -> Vec<u64> {
     let is_marked = |event: &&Event| {
         let mut extra = event.extra.iter().flatten();
         event.kind == Kind::Invoke
-            && extra.any(|(name, value)| {
-                matches!(&**name, "final" | "final?") && *value == Value::Bool(true)
-            })
+            && extra
+                .any(|(name, value)| FINAL_MARKS.contains(&&**name) && *value == Value::Bool(true))
     };
     let marked = file.recording.events.iter().filter(is_marked);
     let mut marked = Vec::from_iter(marked.map(|event| event.index));
