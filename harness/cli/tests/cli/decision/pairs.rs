@@ -206,6 +206,22 @@ fn a_hunt_repeats_a_run_whose_calls_failed_and_records_the_repeat() {
 }
 
 #[test]
+fn a_create_that_always_fails_does_not_hide_among_the_other_swaps() {
+    let Some(at) = workplace() else { return };
+    let lines = "nemesis = 'none'
+        system.http.cas = { path = '/swap/{key}/{old}/{new}', ok = 200, no_match = 409 }
+        system.http.create = { path = '/cas/{key}/{new}', ok = 200, no_match = 409 }
+        system.http.remove = { path = '/remove/{key}', ok = 200 }";
+    call(
+        at.path(),
+        lines,
+        "run --lab virtual --seed 1 --rate 200 --time 10s",
+    )
+    .exits_with(4)
+    .says(&["of `create` failed under no fault"]);
+}
+
+#[test]
 fn a_silent_service_keeps_the_nodes_from_being_accused_and_an_unused_one_tests_nothing() {
     let Some(at) = workplace() else { return };
     let service = "system.start.env.DB = '{service.db.ip}:{service.db.port}'

@@ -1,6 +1,7 @@
 """A store of one node. It shows SYMPTOM two seconds after its first write, or on the occasion that
 the symptom names. A restart after that cures it."""
 
+import contextlib
 import os
 import signal
 import socket
@@ -96,6 +97,14 @@ def answer(route, *words):
         return write(*words), ""
     if route == "cas":
         return 500, "no cas today"
+    if route == "remove":
+        with contextlib.suppress(FileNotFoundError):
+            os.remove(f"{data}/{words[0]}")
+        return 200, ""
+    if route == "swap":
+        key, old, new = words
+        holds_old = os.path.exists(f"{data}/{key}") and load(f"{data}/{key}") == old
+        return (write(key, new) if holds_old else 409), ""
     if not os.path.exists(f"{data}/{words[0]}") or (symptom == "forget" and is_due()):
         return 404, ""
     return 200, load(f"{data}/{words[0]}")

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use testimony_core::{Ending, Function, Value};
+use testimony_core::{Call, Ending, Function, Value};
 
 use crate::cluster::node::NodeName;
 use crate::conductor::Conductor;
@@ -15,6 +15,8 @@ use crate::scenario::status_in;
 
 /// How many letters of an error are kept.
 const ERROR_MAX: usize = 200;
+/// The operation of a user's system that carries out a compare-and-set from null.
+const CREATE: &str = "create";
 
 /// What the conductor knows of the calm calls beyond what a run records.
 #[derive(Clone, Debug, Default)]
@@ -41,7 +43,7 @@ impl Conductor {
         let has_completed = matches!(ending, Ending::Ok(_));
         let took = self.now.since(open.invoked_at);
         if has_completed {
-            self.reset_failure_streak(&open.call.f);
+            self.reset_failure_streak(&open.call);
         } else if matches!(open.purpose, Purpose::FinalRead(_)) {
             self.monitor.observations().is_read_refused = self.is_prompt(open);
         }
@@ -71,12 +73,21 @@ impl Conductor {
         self.count_call_if_node_recovered(open, ending);
     }
 
-    /// Resets the count of consecutive failed calls of `function`.
-    fn reset_failure_streak(&mut self, function: &Function) {
+    /// Resets the count of consecutive failed calls of the kind of `call`.
+    fn reset_failure_streak(&mut self, call: &Call) {
+        let create = self.is_create(call).then_some(CREATE);
         let calls_by_function = &mut self.monitor.observations().calm_calls;
-        if let Some(calls) = calls_by_function.get_mut(function.name()) {
-            calls.failed_at_end = 0;
+        for name in create.into_iter().chain([call.f.name()]) {
+            if let Some(calls) = calls_by_function.get_mut(name) {
+                calls.failed_at_end = 0;
+            }
         }
+    }
+
+    fn is_create(&self, call: &Call) -> bool {
+        self.plan.system.is_some()
+            && call.f == Function::Cas
+            && matches!(&call.value, Some(Value::List(pair)) if pair.first() == Some(&Value::Null))
     }
 
     /// Counts a call if it began after its node had recovered, since an earlier failure may still
@@ -99,6 +110,7 @@ impl Conductor {
         let function = &open.call.f;
         let name = function.name();
         let is_prompt = self.is_prompt(open);
+        let is_create = self.is_create(&open.call);
         let known = entry(&mut self.calm_calls, name);
         let seen = self.monitor.observations();
 
@@ -110,6 +122,18 @@ impl Conductor {
         let is_relapse = begins_to_fail(&mut known.failing_nodes, open, has_failed) && is_prompt;
         let calls = entry(&mut seen.calm_calls, name);
         count(calls, ending, has_failed, is_relapse);
+
+        // Creates are too few to show among the other swaps. They all meet on a fresh key, where
+        // many may conflict, so they count only once none completes any more.
+        if is_create {
+            let is_relapse = false;
+            count(
+                entry(&mut seen.calm_calls, CREATE),
+                ending,
+                has_failed,
+                is_relapse,
+            );
+        }
 
         if let Ending::Ok(answer) = ending {
             known.answers_mismatches |= answer.swapped == Some(false);
