@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::shell::stopwatch::Stopwatch;
 
-static SCHEDULE: Mutex<Schedule> = Mutex::new(Schedule {
+static TIMERS: Mutex<Timers> = Mutex::new(Timers {
     pending: BTreeMap::new(),
     last_id: 0,
     has_thread: false,
@@ -17,7 +17,7 @@ static SCHEDULE: Mutex<Schedule> = Mutex::new(Schedule {
 /// Wakes the thread when a timer is started, moved or dropped.
 static CHANGED: Condvar = Condvar::new();
 
-struct Schedule {
+struct Timers {
     pending: BTreeMap<u64, PendingCall>,
     last_id: u64,
     has_thread: bool,
@@ -38,19 +38,19 @@ impl Timer {
         period: Duration,
         action: impl FnMut() -> ControlFlow<()> + Send + 'static,
     ) -> Self {
-        let mut schedule = lock();
-        schedule.last_id += 1;
-        let id = schedule.last_id;
+        let mut timers = lock();
+        timers.last_id += 1;
+        let id = timers.last_id;
         let call = PendingCall {
             since: Stopwatch::start(),
             period,
             action: Box::new(action),
         };
-        schedule.pending.insert(id, call);
+        timers.pending.insert(id, call);
 
-        if !schedule.has_thread {
+        if !timers.has_thread {
             thread::spawn(make_due_calls);
-            schedule.has_thread = true;
+            timers.has_thread = true;
         }
         CHANGED.notify_one();
         Timer(id)
@@ -68,22 +68,22 @@ impl Timer {
 
 impl Drop for Timer {
     fn drop(&mut self) {
-        let mut schedule = lock();
-        schedule.pending.remove(&self.0);
-        if schedule.pending.is_empty() {
+        let mut timers = lock();
+        timers.pending.remove(&self.0);
+        if timers.pending.is_empty() {
             CHANGED.notify_one();
         }
     }
 }
 
-fn lock() -> MutexGuard<'static, Schedule> {
-    SCHEDULE.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock() -> MutexGuard<'static, Timers> {
+    TIMERS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn make_due_calls() {
-    let mut schedule = lock();
+    let mut timers = lock();
     loop {
-        schedule.pending.retain(|_, call| {
+        timers.pending.retain(|_, call| {
             if !call.since.left_of(call.period).is_zero() {
                 return true;
             }
@@ -91,13 +91,13 @@ fn make_due_calls() {
             (call.action)().is_continue()
         });
 
-        let calls = schedule.pending.values();
+        let calls = timers.pending.values();
         let Some(wait) = calls.map(|call| call.since.left_of(call.period)).min() else {
-            schedule.has_thread = false;
+            timers.has_thread = false;
             return;
         };
-        (schedule, _) = CHANGED
-            .wait_timeout(schedule, wait)
+        (timers, _) = CHANGED
+            .wait_timeout(timers, wait)
             .unwrap_or_else(PoisonError::into_inner);
     }
 }
