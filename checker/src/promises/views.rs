@@ -74,8 +74,12 @@ pub(super) fn decide(
     }
     let contents = attempt.model.contents();
     let is_sequential = promise == Promise::Sequential && pairs.is_none();
-    if suspects.is_none() && is_sequential && contents == Contents::Number {
-        suspects = sweep::outnumbered_sum(&rules);
+    if suspects.is_none() && is_sequential {
+        suspects = match contents {
+            Contents::Number => sweep::outnumbered_sum(&rules),
+            Contents::Sequence => sweep::moved_element(&rules),
+            _ => None,
+        };
     }
     if let Some(suspects) = suspects {
         return Err(Failure::Broken(suspects));

@@ -204,6 +204,38 @@ fn counters_that_only_grow_are_judged_as_defined_across_keys() {
 }
 
 #[test]
+fn an_element_at_another_offset_of_a_long_log_breaks_sequential_consistency_at_once() {
+    let mut history = RecordedHistory::builder();
+    let appends = (0..3_000).map(|number| (Function::Append, number, number));
+    for (process, (f, value, result)) in (0..).zip(appends.chain([(Function::Read, 1_000, 999)])) {
+        let value = Some(Value::Int(value));
+        let op = history.invoke(
+            process % 10,
+            Call {
+                f,
+                key: None,
+                value,
+            },
+        );
+        let answer = Recorded {
+            result: Some(Value::Int(result)),
+            ..Recorded::default()
+        };
+        history.complete(op, answer);
+    }
+    let history = history.finish();
+
+    let inquiry = Inquiry::of(Model::Log, None, &history, &Budget::for_tests(), 0);
+    let judged = inquiry.judge(Promise::Sequential);
+    let found = judged
+        .verdict
+        .counterexample()
+        .expect("999 has two offsets");
+    assert_eq!(found.explanation.marked.len(), 2);
+    assert!(judged.steps < 100_000, "{}", judged.steps);
+}
+
+#[test]
 fn a_lost_add_of_a_long_counter_breaks_sequential_and_not_causal_consistency() {
     // In each round three clients add, and then each reads the total.
     let mut history = RecordedHistory::builder();

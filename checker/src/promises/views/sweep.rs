@@ -1,5 +1,5 @@
-//! Finds what one answer or one session contradicts by itself, and sums that are too low for all
-//! sessions together. O(n log n).
+//! Finds what one answer or one session contradicts by itself, and sums or offsets that no single
+//! order gives. O(n log n).
 //!
 //! The search would find that too, but each view of a counter or a log costs it a pass over all
 //! updates.
@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use rustc_hash::FxHashMap;
 
 use super::rules::PromiseRules;
-use crate::consistency::need::Need;
+use crate::consistency::need::{Need, Sum};
 use crate::promises::attempt::{MissedOperation, Suspects};
 use crate::promises::needs::OperationFacts;
 use crate::sorting::Sorting;
@@ -162,6 +162,41 @@ pub(super) fn outnumbered_sum(rules: &PromiseRules<'_>) -> Option<Suspects> {
                 ..Suspects::default()
             });
         }
+    }
+    None
+}
+
+/// Two answers that put one element of a log at two offsets, or two elements at one. A sequential
+/// order gives each element one offset, which its append and every read of it must show.
+pub(super) fn moved_element(rules: &PromiseRules<'_>) -> Option<Suspects> {
+    // Each holds the first answer that has shown a place, with the rest of that place.
+    let mut by_append = FxHashMap::<u32, (u32, i128)>::default();
+    let mut by_offset = FxHashMap::<(u32, i128), (u32, u32)>::default();
+    for (op, facts) in (0..).zip(rules.facts.iter()) {
+        let Some(&Need::Sum(Sum {
+            total: offset,
+            or_less: false,
+            until,
+        })) = facts.needs.first().map(AsRef::as_ref)
+        else {
+            continue;
+        };
+        let append = until.unwrap_or(op);
+
+        let (of_append, known_offset) = *by_append.entry(append).or_insert((op, offset));
+        let place = (facts.key.number, offset);
+        let (of_offset, known_append) = *by_offset.entry(place).or_insert((op, append));
+        let earlier = if known_offset != offset {
+            of_append
+        } else if known_append != append {
+            of_offset
+        } else {
+            continue;
+        };
+        return Some(Suspects {
+            operations: vec![earlier, op],
+            ..Suspects::default()
+        });
     }
     None
 }
