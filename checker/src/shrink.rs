@@ -12,7 +12,7 @@ use testimony_core::{History, Operation, Outcome, RecordedHistory, Value};
 use crate::sorting::Sorting;
 use crate::spec::budget::{Budget, bytes_to_explain};
 use crate::spec::explanation::{Explained, Explanation};
-use crate::spec::operations::{ranked, select};
+use crate::spec::operations::{ranked, select, with_client_ids};
 use crate::spec::verdict::{ConfirmedBy, Counterexample, Exhausted, Note, Reason, Verdict};
 use judge::Judge;
 use shrinker::{Shrinker, Shrunk};
@@ -232,27 +232,6 @@ fn select_key<I: Clone, O: Clone>(
         }
     }
     of_key
-}
-
-/// The operations with the processes that the file names. A history gives a process a new number
-/// after an unknown outcome, which no user knows. A simplified history has lost the mapping, and so
-/// needs the `unsimplified` one.
-fn with_client_ids<I, O>(
-    history: History<I, O>,
-    unsimplified: Option<&History<I, O>>,
-) -> Vec<Operation<I, O>> {
-    let recorded = unsimplified.unwrap_or(&history);
-    let clients = Vec::from_iter(
-        history
-            .operations()
-            .iter()
-            .map(|op| recorded.client(op.process)),
-    );
-    let mut operations = history.into_operations();
-    for (operation, client) in operations.iter_mut().zip(clients) {
-        operation.process = client;
-    }
-    operations
 }
 
 fn evidence_failed(key: &Option<Value>, problem: String) -> Exhausted {

@@ -31,7 +31,7 @@ use crate::entry::check_recorded;
 use crate::shrink::unshrunk_with_headline;
 use crate::sorting::Sorting;
 use crate::spec::budget::Budget;
-use crate::spec::operations::Recorded;
+use crate::spec::operations::{Recorded, with_client_ids};
 use crate::spec::partition::malformed;
 use crate::spec::verdict::{Algorithm, Exhausted, Judgement, Reason, Standing, Verdict, Witness};
 use attempt::{Attempt, Failure, Suspects, by_key, counts, excerpt};
@@ -132,16 +132,7 @@ struct KeyPart {
 /// Keeps the operations that have an answer or may have an effect, and replaces each one's process
 /// by its client.
 fn with_one_process_per_client(history: RecordedHistory) -> RecordedHistory {
-    let clients = Vec::from_iter(
-        history
-            .operations()
-            .iter()
-            .map(|op| history.client(op.process)),
-    );
-    let mut operations = history.into_operations();
-    for (op, client) in operations.iter_mut().zip(clients) {
-        op.process = client;
-    }
+    let mut operations = with_client_ids(history, None);
     operations.retain(counts);
     excerpt(operations)
 }

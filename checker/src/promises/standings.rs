@@ -1,5 +1,5 @@
-//! Finds how the promises stand that nobody asked for. What follows from another promise, or from
-//! its counterexample, needs no pass over the history.
+//! Finds how the promises beside the requested one stand. What follows from another promise, or
+//! from its counterexample, needs no pass over the history.
 
 use std::iter::successors;
 use std::time::Duration;

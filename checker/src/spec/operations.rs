@@ -1,6 +1,6 @@
 //! Reads the operations of a history, and cuts parts out of it.
 
-use testimony_core::{Answer, Call, Operation, Outcome, Position, Value};
+use testimony_core::{Answer, Call, History, Operation, Outcome, Position, Value};
 
 use super::partition::narrow;
 use crate::sorting::Sorting;
@@ -68,6 +68,27 @@ pub(crate) fn select<I: Clone, O: Clone>(
         });
     }
     selected
+}
+
+/// The operations with the processes that the file names. A history gives a process a new number
+/// after an unknown outcome, which no user knows. A simplified history has lost the mapping, and so
+/// needs the `unsimplified` one.
+pub(crate) fn with_client_ids<I, O>(
+    history: History<I, O>,
+    unsimplified: Option<&History<I, O>>,
+) -> Vec<Operation<I, O>> {
+    let recorded = unsimplified.unwrap_or(&history);
+    let clients = Vec::from_iter(
+        history
+            .operations()
+            .iter()
+            .map(|op| recorded.client(op.process)),
+    );
+    let mut operations = history.into_operations();
+    for (operation, client) in operations.iter_mut().zip(clients) {
+        operation.process = client;
+    }
+    operations
 }
 
 /// Renumbers the positions of calls and returns from 0 without gaps, keeping their order.
