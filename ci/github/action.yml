@@ -1,9 +1,8 @@
-# Gate a pull request on a Testimony run:
+# Gate a pull request on a Testimony hunt:
 #
 #   - uses: OWNER/REPO/ci/github@main
 #     with:
 #       scenario: ci/scenario.toml
-#       seeds: 5
 #
 # OWNER/REPO is the repository that holds Testimony. The action downloads releases only from there.
 #
@@ -19,11 +18,11 @@ inputs:
     description: Further arguments of `testimony run` or `hunt`, such as --target raft --time 20s
     default: ""
   hunt:
-    description: Hunt for this long, such as 10m, instead of running `seeds`, and mark each finding as new, ongoing or gone
+    description: How long to hunt; 10m unless `seeds` is given. Each finding is marked as new, ongoing or gone
     default: ""
   seeds:
-    description: How many seeds to run
-    default: "3"
+    description: Run the scenario as it is written under so many seeds, instead of hunting
+    default: ""
   first-seed:
     description: The first seed; without it every build gets seeds that no earlier one had
     default: ""
@@ -84,8 +83,10 @@ runs:
           "such as --target raft"
         [[ -z $SCENARIO || -f $SCENARIO ]] || fail "there is no file $SCENARIO here: is" \
           "\`scenario\` spelt as in the repository, and does actions/checkout come before this?"
-        # No hunt gets through so many seeds, so each build has new ones.
-        [[ -z $HUNT ]] || SEEDS=1000000000
+        # Plain runs have no power losses, so they pass a store that never syncs.
+        [[ -n $SEEDS$MERGE ]] || : "${HUNT:=10m}"
+        # No hunt gets through so many seeds, so each build has new ones. A merge uses none.
+        [[ -z $HUNT$MERGE ]] || SEEDS=1000000000
         # Shards cannot go on where the last hunt stopped. With this step they begin at another length
         # of run each night, if they have the five minutes that the longest needs.
         [[ -z $SHARDS || ! $HUNT =~ ^([1-9][0-9]*h|([5-9]|[1-9][0-9]+)m) ]] || SEEDS=1000000017
@@ -154,6 +155,7 @@ runs:
           echo "key=testimony-$RUNNER_OS-$RUNNER_ARCH-$libc-$sum"
           echo "sources=$sum"
           echo "program=$RUNNER_TEMP/testimony-$sum"
+          echo "hunt=$HUNT"
           echo "seeds=$FIRST..$((FIRST + SEEDS))"
           echo "shard=${SHARDS:+$SHARD/$SHARDS}"
           echo "campaign=${SHARDS:+shard}${MERGE:+merge}${HUNT:+hunt}"
@@ -221,7 +223,7 @@ runs:
         SCENARIO: ${{ inputs.scenario }}
         ARGUMENTS: ${{ inputs.arguments }}
         SEEDS: ${{ steps.prepare.outputs.seeds }}
-        HUNT: ${{ inputs.hunt }}
+        HUNT: ${{ steps.prepare.outputs.hunt }}
         SHARD: ${{ steps.prepare.outputs.shard }}
         MERGE: ${{ inputs.merge }}
         PROGRAM: ${{ steps.prepare.outputs.program }}
@@ -275,7 +277,7 @@ runs:
       env:
         PROGRAM: ${{ steps.prepare.outputs.program }}
         RUNS: ${{ steps.prepare.outputs.runs }}
-        HUNT: ${{ inputs.hunt }}
+        HUNT: ${{ steps.prepare.outputs.hunt }}
       run: |
         mkdir -p "$RUNS.packed"
         cd "$RUNS"

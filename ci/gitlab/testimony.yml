@@ -1,4 +1,4 @@
-# Gate a merge request on a Testimony run. In your .gitlab-ci.yml:
+# Gate a merge request on a Testimony hunt. In your .gitlab-ci.yml:
 #
 #   include:
 #     - remote: https://raw.githubusercontent.com/OWNER/REPO/main/ci/gitlab/testimony.yml
@@ -8,7 +8,7 @@
 #       TESTIMONY_REPOSITORY: https://github.com/OWNER/REPO
 #       TESTIMONY_SCENARIO: ci/scenario.toml
 #
-# Extend .testimony-hunt instead to hunt, and to mark each finding as new, ongoing or gone.
+# Extend .testimony-hunt instead for a long hunt that marks each finding as new, ongoing or gone.
 #
 # The job fails with Testimony's own exit code: 1 violation, 2 a variable is missing or wrong,
 # 3 undecided, 4 nothing was tested.
@@ -22,7 +22,8 @@
     # A scenario file of your repository. Without one, the arguments have to name a system.
     TESTIMONY_SCENARIO: ""
     TESTIMONY_ARGUMENTS: ""
-    TESTIMONY_SEEDS: "3"
+    # Run the scenario as it is written under so many seeds, instead of hunting for ten minutes.
+    TESTIMONY_SEEDS: ""
     # Without it every pipeline gets seeds that no earlier one had.
     TESTIMONY_FIRST_SEED: ""
   cache: &testimony-build
@@ -54,6 +55,10 @@
         "TESTIMONY_ARGUMENTS, such as --target raft"
       [ -z "$TESTIMONY_SCENARIO" ] || [ -f "$TESTIMONY_SCENARIO" ] ||
         fail "there is no file $TESTIMONY_SCENARIO in this repository (TESTIMONY_SCENARIO)"
+      # Plain runs have no power losses, so they pass a store that never syncs.
+      [ -n "$TESTIMONY_SEEDS" ] || : "${TESTIMONY_HUNT:=10m}"
+      # No hunt gets through so many seeds, so each pipeline has new ones.
+      [ -z "${TESTIMONY_HUNT:-}" ] || TESTIMONY_SEEDS=1000000000
       [ "$TESTIMONY_SEEDS" -ge 1 ] 2>/dev/null ||
         fail "TESTIMONY_SEEDS is \"$TESTIMONY_SEEDS\": give a number from 1 on"
       [ -n "$TESTIMONY_REPOSITORY${TESTIMONY_RELEASES:-}" ] ||
@@ -187,8 +192,6 @@
     # program.
     - |
       mkdir -p testimony-runs
-      # No hunt gets through so many seeds, so each pipeline has new ones.
-      [ -z "${TESTIMONY_HUNT:-}" ] || TESTIMONY_SEEDS=1000000000
       first=${TESTIMONY_FIRST_SEED:-$((CI_PIPELINE_IID * TESTIMONY_SEEDS))}
       set -- run --seeds "$first..$((first + TESTIMONY_SEEDS))"
       if [ -n "${TESTIMONY_HUNT:-}" ]; then

@@ -40,6 +40,24 @@ fn a_scenario_is_run_with_seeds_that_no_other_build_has() {
 }
 
 #[test]
+fn a_job_that_names_only_its_scenario_hunts() {
+    let mut github = Github::new();
+    let mut gitlab = Gitlab::new();
+    assert_eq!(yaml("github/action.yml")["inputs"]["seeds"]["default"], "");
+    let template = yaml("gitlab/testimony.yml");
+    assert_eq!(template[".testimony"]["variables"]["TESTIMONY_SEEDS"], "");
+
+    let inputs = ["ci/scenario.toml", "", ""];
+    github.job(0, 1).uses(inputs).exits_with(1);
+    gitlab.job(inputs, 1).exits_with(1);
+    for calls in [github.place.calls(), gitlab.place.calls()] {
+        let call = calls.last().expect("it was called");
+        let hunt = "hunt --for 10m --seed 7000000000 --earlier";
+        assert!(call.starts_with(hunt), "{call}");
+    }
+}
+
+#[test]
 fn the_action_hunts_from_a_seed_that_no_other_build_has() {
     let mut github = Github::new();
     github.more = vec![("inputs.hunt", "5m")];
@@ -128,7 +146,7 @@ fn every_leg_runs_its_shard_and_uploads_it_for_the_job_that_merges() {
     let download = "mkdir shards && mv ../temp/testimony-runs.packed shards && rm ../leaves";
     github.place.shell(&["sh"], download, &[]).exits_with(0);
     github.more = vec![("inputs.merge", "shards")];
-    github.job(0, 4).uses(["", "", "3"]).exits_with(4);
+    github.job(0, 4).uses(["", "", ""]).exits_with(4);
     let runs = github.place.path("temp/testimony-runs");
     let merge = format!("merge {0} --out {0} --earlier {0}.earlier", runs.display());
     assert_eq!(github.place.calls().last(), Some(&merge));
