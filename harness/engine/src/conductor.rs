@@ -28,7 +28,7 @@ mod warm_up;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use testimony_core::{Call, Ending};
+use testimony_core::{Call, Ending, Value};
 
 use crate::chance::Chance;
 use crate::cluster::node::{NodeName, ProcessId};
@@ -113,6 +113,8 @@ pub struct Conductor {
     past_reads: PastReads,
     /// The final reads, once the workload's last calls have ended.
     final_reads: Option<FinalReads>,
+    /// The keys that were written only to make a node fall behind.
+    written_once: Vec<Value>,
     reading: ReadingTimes,
     /// The time of the pending [`Command::WakeAt`], if there is one.
     next_wake_up: Option<Nanos>,
@@ -191,6 +193,7 @@ impl Conductor {
             // The final reads and the results.
             past_reads: PastReads::default(),
             final_reads: None,
+            written_once: Vec::new(),
             reading: ReadingTimes::default(),
             monitor: monitor.clone(),
             summary: tally::blank(given),
@@ -585,6 +588,7 @@ impl Conductor {
             begin,
         );
         self.insist_on_answers(reads.on_real_servers(self.real_time.is_some()))
+            .sweeping(&self.written_once, self.plan.clients, begin)
     }
 
     fn finish(&mut self) -> Vec<Command> {

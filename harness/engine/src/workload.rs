@@ -114,6 +114,12 @@ impl Workload {
         self.0.cheapest_update(process, now)
     }
 
+    /// A write of a key that no other update will touch, if the workload can make one. That key is
+    /// not among those that are [`touched`](Self::touched).
+    pub(crate) fn write_once(&mut self) -> Option<Call> {
+        self.0.write_once()
+    }
+
     /// Accounts for a listed call as if the workload had drawn it. Returns `false` if `process` may
     /// not make it now.
     pub(crate) fn adopt(&mut self, process: ProcessId, call: &Call) -> bool {

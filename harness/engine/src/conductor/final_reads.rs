@@ -2,6 +2,9 @@
 //!
 //! Most keys take one read. A queue is emptied, and some logs are read element by element. That
 //! takes one call for each value, and one more that finds the end.
+//!
+//! The thousands of keys that a backlog has written are *swept*: a few reads go through them, and
+//! read each once. A run does not depend on them, so a slow system just has fewer writes checked.
 
 pub(super) mod limits;
 pub(super) mod readers;
@@ -33,10 +36,27 @@ struct FinalRead {
     node: usize,
     /// Whether this very node has to answer. Otherwise a retry goes to the next node.
     is_pinned: bool,
+    /// Whether the read goes on with the next key of the sweep.
+    sweeps: bool,
     state: ReadState,
     pause: Duration,
     /// How many answers in a row have brought the read no further.
     empty_answers: u32,
+}
+
+impl FinalRead {
+    fn new(key: Value, node: usize, now: Nanos) -> Self {
+        FinalRead {
+            key,
+            shown: 0,
+            node,
+            is_pinned: false,
+            sweeps: false,
+            state: ReadState::Waiting(now),
+            pause: RETRY_FIRST,
+            empty_answers: 0,
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,6 +77,8 @@ pub(super) struct FinalReads {
     /// The nodes that must retry each key that they have failed to read, even if another node has
     /// read it.
     readers: BTreeSet<NodeName>,
+    /// The keys that the sweep has not come to yet.
+    unswept: Vec<Value>,
 }
 
 impl FinalReads {
@@ -75,13 +97,8 @@ impl FinalReads {
         for key in keys {
             let first = chance.index(nodes.len());
             reads.extend((0..times).map(|step| FinalRead {
-                key: key.clone(),
-                shown: 0,
-                node: (first + step) % nodes.len(),
                 is_pinned: is_everywhere,
-                state: ReadState::Waiting(now),
-                pause: RETRY_FIRST,
-                empty_answers: 0,
+                ..FinalRead::new(key.clone(), (first + step) % nodes.len(), now)
             }));
         }
         FinalReads {
@@ -90,7 +107,21 @@ impl FinalReads {
             reads,
             is_real: false,
             readers: BTreeSet::new(),
+            unswept: Vec::new(),
         }
+    }
+
+    /// Adds a sweep of `keys`, with so many reads at a time.
+    pub(super) fn sweeping(mut self, keys: &[Value], at_a_time: u32, now: Nanos) -> Self {
+        self.unswept = keys.to_vec();
+        for node in (0..self.nodes.len()).cycle().take(at_a_time as usize) {
+            let Some(key) = self.unswept.pop() else { break };
+            self.reads.push(FinalRead {
+                sweeps: true,
+                ..FinalRead::new(key, node, now)
+            });
+        }
+        self
     }
 
     /// On real servers the read that has waited longest comes next. Otherwise a few keys whose
@@ -161,6 +192,17 @@ impl FinalReads {
             return;
         };
         self.calls += 1;
+
+        if read.sweeps
+            && let Some(key) = self.unswept.pop()
+        {
+            *read = FinalRead {
+                sweeps: true,
+                ..FinalRead::new(key, read.node, now)
+            };
+            return;
+        }
+
         match workload.reads_on(read.shown, answer) {
             Some(next) => {
                 read.shown = next;
@@ -182,7 +224,8 @@ impl FinalReads {
     fn ask_again(&mut self, failed: FinalRead) {
         let is_asked =
             |read: &FinalRead| read.is_pinned && read.node == failed.node && read.key == failed.key;
-        if self.readers.contains(&self.nodes[failed.node]) && !self.reads.iter().any(is_asked) {
+        let must_answer = !failed.sweeps && self.readers.contains(&self.nodes[failed.node]);
+        if must_answer && !self.reads.iter().any(is_asked) {
             self.reads.push(FinalRead {
                 is_pinned: true,
                 ..failed

@@ -104,6 +104,14 @@ impl Conductor {
     /// Only failed updates show that progress is overdue, so no client then waits in a read.
     pub(super) fn draw_from_workload(&mut self, process: ProcessId) -> Call {
         if self.fills_backlog() {
+            // A snapshot may drop any one of these writes, and a later write of its key would hide
+            // that. Under a weaker promise, one final read of a key would show little.
+            if self.plan.weaker_promise().is_none()
+                && let Some(write) = self.workload.write_once()
+            {
+                self.written_once.extend(write.key.clone());
+                return write;
+            }
             return self.workload.cheapest_update(process, self.now);
         }
 

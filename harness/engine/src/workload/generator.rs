@@ -20,6 +20,11 @@ pub(super) trait Generator:
         self.next(process, now)
     }
 
+    /// A write of a key that no other update will touch, if the workload can make one.
+    fn write_once(&mut self) -> Option<Call> {
+        None
+    }
+
     /// The next call of a subscriber. It has the same key as the process's last one, and begins
     /// where that has ended, so that its client can keep one stream open.
     fn next_of_subscriber(&mut self, process: ProcessId, now: Nanos) -> Call {

@@ -103,6 +103,17 @@ impl Generator for Objects {
         self.next(process, now)
     }
 
+    /// A scenario that keeps its keys for longer than usual says that new ones are costly.
+    fn write_once(&mut self) -> Option<Call> {
+        let usual = WorkloadParams::of(self.params.name);
+        let keeps_keys = self.params.operations_per_key > usual.operations_per_key;
+        if self.params.mix.write == 0 || keeps_keys {
+            return None;
+        }
+        let key = self.fresh_key(KeyKind::Plain, 100).name;
+        Some(keyed(Function::Write, &key, Some(self.fresh_value())))
+    }
+
     fn always_expect_values(&mut self) {
         self.expects_values = true;
     }

@@ -212,6 +212,30 @@ fn a_backlog_is_filled_by_writes() {
     assert!(writes > 450 && calls_in(&outcome, away.start, away.end) < 650);
 }
 
+#[test]
+fn the_writes_of_a_backlog_hide_no_other_and_are_read_at_the_end() {
+    let last_writes = |keys: &str| {
+        let outcome = run(&format!(
+            "seed = 1\ntime = '2s'\nnemesis = 'none'\n{keys}\ntriggers = [{{ on = 'answer', \
+            strike = 'kill', times = 1, duration = '30s', until.updates = 500 }}]"
+        ));
+        let mut unread = BTreeSet::new();
+        let mut written = BTreeSet::new();
+        for seen in &outcome.seen {
+            if seen.call.f == Function::Write {
+                written.insert(seen.call.key.clone());
+                unread.insert(seen.call.key.clone());
+            } else if seen.call.f == Function::Read {
+                unread.remove(&seen.call.key);
+            }
+        }
+        assert_eq!(unread, BTreeSet::new());
+        written.len()
+    };
+    assert!(last_writes("") > 450);
+    assert!(last_writes("workload.operations_per_key = 9999") < 10);
+}
+
 #[cfg(slow_tests)]
 #[test]
 fn watches_and_transactions_meet_a_backlog() {
