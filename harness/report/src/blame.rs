@@ -1,5 +1,6 @@
 //! Finds a likely cause of a contradiction in what else the recording says.
 
+pub mod absent;
 pub mod behind;
 pub mod denied;
 pub mod power;

@@ -19,7 +19,7 @@ mod plot;
 mod scene;
 mod words;
 
-pub use blame::{behind, denied, power};
+pub use blame::{absent, behind, denied, power};
 pub use decision::outcome::RunOutcome;
 pub use decision::properties::RunProperties;
 pub use decision::{Decision, Evidence, ExcusedAnswers, ProofState, decide, own_fault_name};

@@ -3,6 +3,7 @@
 
 use testimony_checker::{Budget, Counterexample, Verdict, check_recorded};
 use testimony_history::{CompactHistory, Model, ReadOptions, Recording, read};
+use testimony_report::absent;
 use testimony_report::denied::Denied;
 
 /// Builds a recording from lines such as `1 fail write 5`: the process, the outcome, the call, and
@@ -41,6 +42,29 @@ fn headline(model: Model, operations: &[&str]) -> String {
     }
     let Counterexample { explanation, .. } = *found;
     explanation.headline
+}
+
+#[test]
+fn a_read_is_suspected_only_if_it_has_never_found_a_key() {
+    let is_suspected = |last_answer: &str| {
+        let mut operations = vec![r#"0 ok write "key":"x","value":1"#.to_owned()];
+        for answer in ["null", "null", "null", "null", last_answer] {
+            operations.push(format!(
+                r#"1 ok read "key":"x" -> "key":"x","value":{answer}"#
+            ));
+        }
+        let operations = Vec::from_iter(operations.iter().map(String::as_str));
+        let (history, _) = recorded(Model::Kv, &operations).history(Model::Kv).unwrap();
+        let judgement = check_recorded(Model::Kv, None, &history, &Budget::for_tests());
+        let Verdict::Illegal(mut found) = judgement.verdict else {
+            panic!("it is illegal");
+        };
+        absent::blame(&mut found, &CompactHistory::of(Model::Kv, &history));
+        let said = found.explanation.sentences.concat();
+        said.contains("All 5 answers to `read`")
+    };
+    assert!(is_suspected("null"));
+    assert!(!is_suspected("1"));
 }
 
 /// For each object a failed update whose effect was seen.

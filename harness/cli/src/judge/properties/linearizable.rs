@@ -13,7 +13,7 @@ use testimony_checker::{
 use testimony_history::Recording;
 use testimony_history::compact::{Action, Fate, Row, ValueId};
 use testimony_report::denied::Denied;
-use testimony_report::{Detail, behind, evidence, neighbours};
+use testimony_report::{Detail, absent, behind, evidence, neighbours};
 
 use super::{Check, as_recorded, promise};
 use crate::files::history_file::HistoryFile;
@@ -75,7 +75,7 @@ impl Check for Linearizability {
 }
 
 /// Adds to a counterexample's explanation what only the file's events show: which answer was
-/// behind, and whether an update that was recorded as failed would explain it.
+/// behind, and whether a wrong request or an update that was recorded as failed would explain it.
 fn explain_from_events(
     found: &mut Counterexample,
     dropped_anchor: Option<u64>,
@@ -111,6 +111,7 @@ fn explain_from_events(
     if let Some(failed_updates) = failed_updates {
         failed_updates.blame(found, &file.recording.events);
     }
+    absent::blame(found, &file.history);
 }
 
 /// Judges each key by itself. Examining an illegal history takes as long as shrinking it, so in a
