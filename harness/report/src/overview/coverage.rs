@@ -238,13 +238,15 @@ fn missing_updates_row(run: &RunFacts<'_>, losses: Option<&Losses>) -> LabelledR
     let Some(losses) = losses else {
         let operations = counted(run.summary.unknown(), "operation");
         let text = format!("not counted; {operations} had an unknown outcome");
-        return LabelledRow::new("maybe lost", text).routine_if(run.summary.unknown() == 0);
+        return LabelledRow::new("maybe lost", text).routine_if(true);
     };
 
-    if losses.excused > 0 || losses.lost > 0 {
+    let is_undelivered = losses.excused > 0 && losses.updates == Updates::Enqueues;
+    if losses.lost > 0 || is_undelivered {
         LabelledRow::new("maybe lost", describe_possible_losses(losses))
-    } else if losses.unchecked > 0 {
-        // A correct system usually has a few unchecked updates, which must not read as a loss.
+    } else if losses.excused > 0 || losses.unchecked > 0 {
+        // A correct system usually has a few updates that no final read can confirm, which must not
+        // read as a loss.
         LabelledRow::new("unchecked", describe_possible_losses(losses))
     } else {
         let update = noun(losses.updates);
@@ -280,9 +282,9 @@ fn describe_excused_losses(losses: &Losses) -> String {
     match losses.updates {
         Updates::Enqueues => format!("{updates} never delivered; {calls} may have taken {them}"),
         Updates::Writes => {
-            format!("{updates} missing at the end; {calls} may have overwritten {them}")
+            format!("{updates} not checked, since {calls} may have overwritten {them}")
         }
-        _ => format!("{updates} missing at the end; {calls} may have removed {them}"),
+        _ => format!("{updates} not checked, since {calls} may have removed {them}"),
     }
 }
 

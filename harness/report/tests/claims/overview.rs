@@ -299,6 +299,19 @@ fn a_pass_says_what_it_excused_and_whether_another_node_led() {
 }
 
 #[test]
+fn a_write_that_an_unanswered_one_may_have_overwritten_is_not_called_lost() {
+    let operations = [
+        call(1_000, "n3", "write", json!(1), "info"),
+        call(2_100, "n3", "write", json!(2), "ok"),
+        call(5_195, "n3", "read", json!(1), "ok"),
+    ];
+    let ([text, ..], object) = reports("register", &operations, &[n3_cut_off()], None);
+    assert_eq!(object["coverage"]["updates"]["excused"], 1);
+    assert!(text.contains("not checked, since 1 write of"), "{text}");
+    assert!(!text.contains("maybe lost"), "{text}");
+}
+
+#[test]
 fn a_node_that_stayed_down_is_not_said_to_have_served() {
     let kill = |healed| fault(&json!({"do": "kill", "nodes": ["n2"]}), healed);
     let operations = [call(1_000, "n3", "add", json!(1), "ok")];

@@ -136,9 +136,13 @@ impl Review<'_> {
             rows.extend(self.uncovered_rows());
         }
 
+        // A hunt draws some runs too harsh to test anything. If it passes, it has done without them.
+        let has_hunt_passed = self.results.subject.variety() == Variety::Drawn
+            && self.results.ruling() == Ruling::Pass;
         for trouble in self.troubles.iter().take(SHOWN) {
-            rows.push(row(trouble_label(trouble), in_words(trouble)));
-            rows.push(row("", folders_in_words(&trouble.cause.smallest)));
+            let is_detail = has_hunt_passed && !trouble.cause.open;
+            rows.push(row(trouble_label(trouble), in_words(trouble)).detail_if(is_detail));
+            rows.push(row("", folders_in_words(&trouble.cause.smallest)).detail_if(is_detail));
         }
         rows.extend(self.why_no_pass().map(|reason| row("no pass", reason)));
 
