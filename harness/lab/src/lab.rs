@@ -131,6 +131,11 @@ pub(crate) trait Lab: Send + Sync {
         None
     }
 
+    /// What to check first if no node of a starting cluster answers at all.
+    fn clue_to_silence(&self) -> Option<&'static str> {
+        None
+    }
+
     /// Whether the lab knows that no node has sent anything to another over its links.
     fn has_unused_links(&self) -> BoxFuture<'_, bool> {
         Box::pin(async { false })

@@ -361,8 +361,8 @@ impl fmt::Display for Excuse {
                  repeats such a run."
             }
             Excuse::MaybeOtherTerm => {
-                "It may have led in another term, if it reads its role and its term apart: read \
-                 both under one lock, or set `findings.two_leaders = false`."
+                "Look for two elections in the nodes' logs. If there was only one, the node reads \
+                 its role and its term apart: read both under one lock."
             }
             Excuse::NoControl => {
                 "The run had not tried that before the faults, since it never takes the leader \

@@ -322,6 +322,10 @@ impl Lab for LocalLab {
         )
     }
 
+    fn clue_to_silence(&self) -> Option<&'static str> {
+        Some("a node has to listen for clients at `{ip}:{port}`")
+    }
+
     fn has_unused_links(&self) -> BoxFuture<'_, bool> {
         self.local.network.has_unused_links()
     }

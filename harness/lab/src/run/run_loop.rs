@@ -383,13 +383,16 @@ impl RunLoop {
         tracing::warn!("the cluster does not serve yet ({seen}); it gets {limit}");
     }
 
-    /// What the nodes of a cluster that is not ready show, with the lab's hint at a cause.
+    /// What the nodes of a cluster that is not ready show, with the lab's hints at a cause.
     fn describe_start(&self, status: &ClusterStatus) -> String {
         let seen = describe_status(&*self.lab, status);
-        match self.lab.clue() {
-            Some(clue) => format!("{seen}; {clue}"),
-            None => seen,
+        let is_silent = |node: &NodeStatus| !node.alive && node.trouble.is_none();
+        let mut clauses = vec![seen.as_str()];
+        if status.nodes.values().all(is_silent) {
+            clauses.extend(self.lab.clue_to_silence());
         }
+        clauses.extend(self.lab.clue());
+        clauses.join("; ")
     }
 
     /// The error for a cluster that was not ready in time.
@@ -704,7 +707,8 @@ fn describe_status(lab: &dyn Lab, status: &ClusterStatus) -> String {
     let nodes: Vec<String> = status.nodes.iter().map(describe).collect();
     let leaderless = status.leader().is_none() && status.nodes.values().all(|node| node.alive);
     let hint = if leaderless {
-        "; no node reports that it leads: for a system of your own, check [system.leader]"
+        "; no node reports that it leads: for a system of your own, check [system.leader], whose \
+         `leads` has to be exactly what the leader answers"
     } else if has_wrong_port(lab, status) {
         "; if clients are to call such a port, correct `port`"
     } else {

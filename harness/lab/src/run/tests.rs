@@ -310,6 +310,7 @@ async fn a_cluster_that_never_serves_is_an_error_that_says_where_to_look() {
         text.contains("n1 does not answer") && text.contains("nodes"),
         "{text}"
     );
+    assert!(text.contains("listen for clients"), "{text}");
     assert_eq!(nodes_of(scene.folder.path()), [0; 0]);
 }
 

@@ -420,8 +420,8 @@ impl fmt::Display for Shortcoming {
             } => f.write_str(&describe_few_scripted_calls(*scripted, *completed, *needed)),
             Shortcoming::FunctionMissing { function, expected } => write!(
                 f,
-                "no `{function}` completed, about {expected} were expected: check the errors in \
-                 history.jsonl, or remove `{function}` from the mix"
+                "no `{function}` completed, about {expected} were expected: check its request \
+                 and the errors in history.jsonl, or remove `{function}` from the mix"
             ),
             // No compare-and-set (cas) found the value that it expected.
             Shortcoming::NoCasSwapped { completed } => write!(
