@@ -152,14 +152,13 @@ impl Hunter {
     pub(super) fn pursue(&self, goal: &SearchJob<'_>) -> Result<()> {
         while let Some((seed, seconds)) = goal.next_leg(&Results::read(goal.system)?) {
             let leg = self.leg(goal, seed, seconds);
-            let mut leg = leg.with_context(|| goal.title())?;
-            let results = Results::read(goal.system)?;
-            for finding in &mut leg.findings {
-                if plans::is_due(finding, goal.version, &results) {
-                    // A finding that cannot be shrunk must not cost the result of the hunt.
-                    let kept = self.keep_plan(goal, finding);
-                    let tell = |error: &_| toolbox::say(&format!("{}: {error:#}", goal.title()));
-                    finding.plan = kept.inspect_err(tell).ok();
+            let leg = leg.with_context(|| goal.title())?;
+            for finding in &leg.findings {
+                // A finding that cannot be shrunk must not cost the result of the hunt.
+                if plans::is_due(finding, goal.system, goal.version)
+                    && let Err(error) = self.keep_plan(goal, finding)
+                {
+                    toolbox::say(&format!("{}: {error:#}", goal.title()));
                 }
             }
             Results::change(goal.system, |results| results.legs.push(leg))?;
@@ -168,7 +167,7 @@ impl Hunter {
     }
 
     /// Shrinks the run of a finding, and keeps the plan of that.
-    fn keep_plan(&self, goal: &SearchJob<'_>, finding: &Finding) -> Result<String> {
+    fn keep_plan(&self, goal: &SearchJob<'_>, finding: &Finding) -> Result<()> {
         toolbox::say(&format!("{}: shrinking {}", goal.title(), finding.run));
         let home = home(&self.cache, goal.system, goal.version);
         let mut launch = self.testimony(goal.system, &home)?;
@@ -404,7 +403,6 @@ fn keep(system: &System, home: &Path, cause: Cause) -> Result<Finding> {
         what: without_local_paths(what, home),
         seed: cause.seeds.first().copied().unwrap_or_default(),
         run: run.to_string_lossy().into_owned(),
-        plan: None,
     })
 }
 

@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context, Result};
 
 use super::CACHE;
-use super::results::{Finding, Results};
+use super::results::Finding;
 use super::table::System;
 use crate::toolbox;
 
@@ -21,25 +21,28 @@ const OF_THE_MACHINE: [(&str, &str); 4] = [
     ("server", "ran"),
 ];
 
-/// Whether the finding needs a plan. One plan serves for all findings of a kind in a version.
-pub(super) fn is_due(finding: &Finding, version: &str, results: &Results) -> bool {
-    let legs = results.legs.iter().filter(|leg| leg.version == version);
-    let mut earlier = legs.flat_map(|leg| &leg.findings);
-    let serves = |other: &Finding| other.kind == finding.kind && other.kept_plan().is_some();
-    finding.bugs.is_empty() && !earlier.any(serves)
+/// Whether the finding needs a plan. One plan serves for all findings of a kind in a version, also
+/// in later measurements, because shrinking takes as long as a hunt.
+pub(super) fn is_due(finding: &Finding, system: &System, version: &str) -> bool {
+    let kept = system.folder().join(name(version, &finding.kind));
+    finding.bugs.is_empty() && !kept.exists()
 }
 
-/// Copies the plan of the run in `shrunk` to the system's folder, and returns its path from there.
-pub(super) fn keep(system: &System, version: &str, kind: &str, shrunk: &Path) -> Result<String> {
+/// The path of a plan, from the folder of its system.
+fn name(version: &str, kind: &str) -> String {
+    format!("{FOLDER}/{version}-{kind}.toml")
+}
+
+/// Copies the plan of the run in `shrunk` to the system's folder.
+pub(super) fn keep(system: &System, version: &str, kind: &str, shrunk: &Path) -> Result<()> {
     let source = shrunk.join("plan.toml");
     let plan = fs::read_to_string(&source).with_context(|| source.display().to_string())?;
-    let name = format!("{FOLDER}/{version}-{kind}.toml");
+    let name = name(version, kind);
     let text = with_command(system, version, &name, &plan)?;
     let path = system.folder().join(&name);
     let written =
         fs::create_dir_all(system.folder().join(FOLDER)).and_then(|()| fs::write(&path, text));
-    written.with_context(|| path.display().to_string())?;
-    Ok(name)
+    written.with_context(|| path.display().to_string())
 }
 
 /// The plan without what names this machine, under a comment with the commands that replay it.
@@ -81,7 +84,6 @@ fn from_the_top(path: &Path) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::super::results::Leg;
     use super::*;
 
     #[test]
@@ -106,18 +108,13 @@ mod tests {
         let finding = |kind: &str, bugs: &[&str]| Finding {
             kind: kind.to_owned(),
             bugs: bugs.iter().map(|bug| (*bug).to_owned()).collect(),
-            plan: Some("plans/1-crash.toml".to_owned()),
             ..Finding::default()
         };
-        let legs = vec![Leg {
-            version: "1".to_owned(),
-            findings: vec![finding("crash", &[]), finding("stall", &["known"])],
-            ..Leg::default()
-        }];
-        let results = Results { legs };
-        assert!(!is_due(&finding("crash", &[]), "1", &results));
-        assert!(is_due(&finding("crash", &[]), "2", &results));
-        assert!(is_due(&finding("stall", &[]), "1", &results));
-        assert!(!is_due(&finding("stall", &["known"]), "2", &results));
+        let mut etcd = System::default();
+        etcd.name = "etcd".to_owned();
+        assert!(!is_due(&finding("promise", &[]), &etcd, "3.4.23"));
+        assert!(is_due(&finding("promise", &[]), &etcd, "1"));
+        assert!(is_due(&finding("stall", &[]), &etcd, "3.4.23"));
+        assert!(!is_due(&finding("stall", &["known"]), &etcd, "1"));
     }
 }

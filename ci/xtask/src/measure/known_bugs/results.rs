@@ -49,20 +49,6 @@ pub(super) struct Finding {
     pub(super) run: String,
     /// The names of the table's bugs whose evidence this run shows.
     pub(super) bugs: Vec<String>,
-    /// The path of its shrunk plan, from the system's folder.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) plan: Option<String>,
-}
-
-impl Finding {
-    /// Its shrunk plan, unless a row has explained the finding since.
-    pub(super) fn kept_plan(&self) -> Option<&str> {
-        if self.bugs.is_empty() {
-            self.plan.as_deref()
-        } else {
-            None
-        }
-    }
 }
 
 #[derive(Clone, Default, PartialEq)]
