@@ -69,6 +69,7 @@ follow! {
     clients: "guides/clients", Example("tcp");
     whose_bug: "guides/whose-bug", Empty;
     triggers: "guides/triggers", Empty;
+    ci: "guides/ci", Empty;
     your_model: "guides/your-model", Python;
     histories: "guides/histories", Empty;
     recording: "guides/recording", Python;

@@ -304,6 +304,7 @@ fn a_write_that_an_unanswered_one_may_have_overwritten_is_not_called_lost() {
         call(1_000, "n3", "write", json!(1), "info"),
         call(2_100, "n3", "write", json!(2), "ok"),
         call(5_195, "n3", "read", json!(1), "ok"),
+        call(5_300, "n3", "read", json!(1), "ok"),
     ];
     let ([text, ..], object) = reports("register", &operations, &[n3_cut_off()], None);
     assert_eq!(object["coverage"]["updates"]["excused"], 1);

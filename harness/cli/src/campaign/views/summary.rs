@@ -136,7 +136,7 @@ impl Review<'_> {
             rows.extend(self.uncovered_rows());
         }
 
-        // A hunt draws some runs too harsh to test anything. If it passes, it has done without them.
+        // Some drawn runs are too harsh to test anything. A hunt that passes has done without them.
         let has_hunt_passed = self.results.subject.variety() == Variety::Drawn
             && self.results.ruling() == Ruling::Pass;
         for trouble in self.troubles.iter().take(SHOWN) {
