@@ -308,7 +308,7 @@ fn a_write_that_an_unanswered_one_may_have_overwritten_is_not_called_lost() {
     ];
     let ([text, ..], object) = reports("register", &operations, &[n3_cut_off()], None);
     assert_eq!(object["coverage"]["updates"]["excused"], 1);
-    assert!(text.contains("not checked, since 1 write of"), "{text}");
+    assert!(text.contains("not checked, since 1 update of"), "{text}");
     assert!(!text.contains("maybe lost"), "{text}");
 }
 
